@@ -46,6 +46,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly long _startedAt;
     private readonly TickSource _ticks;
     private readonly Action _tick;
+    private readonly HeldMessages _outgoing;
     private readonly Task _running;
     private int _requests;
     private int _messages;
@@ -80,6 +81,7 @@ public sealed class PeerLoop : IAsyncDisposable
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
         _ticks = TickSource.Of(time, TimeSpan.FromMicroseconds(options.TickUs));
         _tick = PostTick;
+        _outgoing = new HeldMessages(Send, _tick, time);
         _ticks.Add(_tick);
         _running = Task.Run(RunAsync);
     }
@@ -143,6 +145,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _inbox.Writer.TryWrite(new PeerInput.Halt(ServiceState.Stopped, OrderlyStop));
         _inbox.Writer.TryComplete();
         await _running;
+        _outgoing.Dispose();
         _ticks.Remove(_tick);
         await _storage.DisposeAsync();
     }
@@ -245,7 +248,8 @@ public sealed class PeerLoop : IAsyncDisposable
     private void Execute(ReplicaEffects effects)
     {
         foreach (Envelope envelope in effects.Send)
-            Send(envelope);
+            _outgoing.Send(envelope);
+        _outgoing.EndTurn();
         _storage.Begin(effects);
         // Before the answers: a caller that has one must find its effect in the status.
         ReplicaStatus before = _status;
@@ -285,6 +289,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private void Send(Envelope envelope)
     {
+        PeerMetrics.MessageSent();
         if (envelope.Message.Snapshot is null)
             _send(envelope);
         else

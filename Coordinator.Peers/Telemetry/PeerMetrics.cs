@@ -39,6 +39,11 @@ internal static class PeerMetrics
     private static readonly Histogram<int> Entries = Meter.CreateHistogram(
         "coordinator.storage.write.entries", "{entry}", "Log entries of one such write.", null, Sizes);
 
+    private static readonly Counter<long> Messages = Meter.CreateCounter<long>(
+        "coordinator.peer.messages", "{message}", "Raft messages that the peers of this silo have sent.");
+
+    public static void MessageSent() => Messages.Add(1);
+
     /// <returns>The present moment; 0: nobody wants to know.</returns>
     public static long Now(bool isWanted) => isWanted ? Stopwatch.GetTimestamp() : 0;
 

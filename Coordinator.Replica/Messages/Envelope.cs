@@ -44,6 +44,9 @@ public sealed record Envelope(
     /// </summary>
     public long ClockUs { get; init; }
 
+    /// <summary>For the sender's host alone: another message of its type is to follow soon, which tells the same and more.</summary>
+    public bool IsProvisional { get; init; }
+
     /// <summary>With <see cref="MessageType.StorageAnswer"/> alone.</summary>
     public StorageAnswer? StorageAnswer { get; init; }
 }

@@ -33,7 +33,7 @@ internal sealed class OutgoingMessages(
         else if (message.Type == MessageType.HeartbeatResp && !message.Context.IsEmpty)
         {
             // The leader learns at once that this peer lives; that it may read waits for the epoch (rule 6).
-            send.Add(envelopes.Of(message with { Context = default }));
+            send.Add(envelopes.Of(message with { Context = default }) with { IsProvisional = true });
             epochs.HoldBack(envelopes.Of(message));
         }
         else if (message.Type == MessageType.Heartbeat && replica.IsLeader && stall.IsHopeless())
