@@ -30,6 +30,9 @@ public sealed class OrleansGroups : IAsyncDisposable
     private readonly WitnessTable? _witnesses;
     private readonly PeerSender _sender;
     private readonly IGrainFactory _grains;
+
+    /// <summary>To make a reference takes reflection, which costs more than a call.</summary>
+    private readonly ConcurrentDictionary<PeerKey, IRaftPeerGrain> _peerGrains = new();
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerDatabase, SemaphoreSlim> _loads = new();
     private readonly SemaphoreSlim _takingPart = new(1, 1);
@@ -76,7 +79,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         _founding = new OrleansFounding(
             _databases, Locations, Options, new OrleansRestore(options.Restore, AskOthersAsync, notice),
             new OneCluster(AskOthersAsync, notice, Time), Witness, Time, _log);
-        _sender = new PeerSender(grains, LoopOf, _log);
+        _sender = new PeerSender(GrainOf, LoopOf, _log);
         Tombstones = new PeerTombstones(Time);
         Groups = [.. Enumerable.Range(0, options.Groups).Select(group => new OrleansGroup(group, this, _log))];
         Hosted.SetGroups(Groups.Select(group => group.Hosted));
@@ -167,7 +170,8 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     internal bool IsHere(PeerKey key) => Groups[key.Group].FindHosted(key.Peer) is not null;
 
-    internal IRaftPeerGrain GrainOf(PeerKey key) => _grains.GetGrain<IRaftPeerGrain>(PeerStorageLocations.KeyOf(key.Group, key.Peer));
+    internal IRaftPeerGrain GrainOf(PeerKey key) => _peerGrains.GetOrAdd(
+        key, static (peer, grains) => grains.GetGrain<IRaftPeerGrain>(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)), _grains);
 
     /// <summary>
     /// Activates a peer that is active nowhere, on the silo that the placement chooses: any call of its grain does that.

@@ -10,7 +10,7 @@ namespace Coordinator.Grains.Orleans;
 /// Sends a peer's messages to the others by grain calls. Never blocks. A message that cannot be sent is lost; for a
 /// snapshot that is reported to the sender. Invariant: one snapshot at a time is on its way from a peer to another.
 /// </summary>
-internal sealed class PeerSender(IGrainFactory grains, Func<PeerKey, PeerLoop?> local, ILogger log)
+internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, ILogger log)
 {
     // Random for each process: a peer that moves must not continue the message numbers of its earlier activation.
     private readonly long _sender = Random.Shared.NextInt64();
@@ -29,8 +29,7 @@ internal sealed class PeerSender(IGrainFactory grains, Func<PeerKey, PeerLoop?> 
 
     private static PeerKey FromOf(Envelope envelope) => new(envelope.Group, envelope.From);
 
-    private IRaftPeerGrain GrainOf(Envelope envelope) =>
-        grains.GetGrain<IRaftPeerGrain>(PeerStorageLocations.KeyOf(envelope.Group, envelope.To));
+    private IRaftPeerGrain GrainOf(Envelope envelope) => grainOf(new PeerKey(envelope.Group, envelope.To));
 
     private void SendOneWay(Envelope envelope)
     {
