@@ -21,6 +21,9 @@ internal static class PrivateServerSettings
         // Ten times the default: an old snapshot of hundreds of megabytes has to be gone before the next ones are written.
         "autovacuum_vacuum_cost_limit=2000",
 
+        // No plan needs finer statistics, and to gather those of a busy log took a fifth of the server's time.
+        "default_statistics_target=1",
+
         // A log of one week, a file for each day.
         "logging_collector=on", "log_directory=../" + PostgresFolder.LogFolderName, "log_filename=postgresql-%a.log",
         "log_rotation_age=1d", "log_rotation_size=0", "log_truncate_on_rotation=on", "log_checkpoints=off",

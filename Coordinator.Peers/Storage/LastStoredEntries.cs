@@ -2,7 +2,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>Where each peer's stored log ended after its last write, as far as the writes of one connection tell.</summary>
+/// <summary>Where each peer's stored log began and ended after its last write, as far as the writes of one connection tell.</summary>
 internal sealed class LastStoredEntries
 {
     private readonly Dictionary<PeerKey, Tail> _tails = [];
@@ -13,21 +13,20 @@ internal sealed class LastStoredEntries
     /// </summary>
     public long? AfterAppend(PeerWrite write)
     {
-        if (write is not { Snapshot: null, ReplaceLog: false, CompactThrough: 0 }
-            || !_tails.TryGetValue(write.Key, out Tail tail) || tail.Epoch != write.Epoch || tail.WriteSeq != write.WriteSeq - 1)
-        {
+        if (write is not { Snapshot: null, ReplaceLog: false, CompactThrough: 0 } || Before(write) is not { } tail)
             return null;
-        }
-
         return write.Entries.Count == 0 ? tail.LastIndex
             : write.Entries[0].Index == tail.LastIndex + 1 ? write.Entries[^1].Index
             : null;
     }
 
+    /// <summary>Up to this index the peer's log has no entry before <paramref name="write"/>; 0: not known.</summary>
+    public long DroppedBefore(PeerWrite write) => Before(write)?.DroppedThrough ?? 0;
+
     public void Ended(PeerWrite write, WriteOutcome outcome)
     {
         if (outcome == WriteOutcome.Committed && LastIndexAfter(write) is { } last)
-            _tails[write.Key] = new Tail(write.Epoch, write.WriteSeq, last);
+            _tails[write.Key] = new Tail(write.Epoch, write.WriteSeq, last, DroppedAfter(write));
         else
             _tails.Remove(write.Key);
     }
@@ -35,9 +34,17 @@ internal sealed class LastStoredEntries
     private long? LastIndexAfter(PeerWrite write) =>
         write.Entries.Count > 0 ? write.Entries[^1].Index
         : write.ReplaceLog ? write.Snapshot!.Index
-        : _tails.TryGetValue(write.Key, out Tail tail) && tail.Epoch == write.Epoch && tail.WriteSeq == write.WriteSeq - 1
-            ? tail.LastIndex
-        : null;
+        : Before(write)?.LastIndex;
 
-    private readonly record struct Tail(long Epoch, long WriteSeq, long LastIndex);
+    private long DroppedAfter(PeerWrite write)
+    {
+        long dropped = Math.Max(DroppedBefore(write), write.ReplaceLog ? write.Snapshot!.Index : write.CompactThrough);
+        return write.Entries.Count > 0 ? Math.Min(dropped, write.Entries[0].Index - 1) : dropped;
+    }
+
+    /// <summary>Null: the write before it was not seen here.</summary>
+    private Tail? Before(PeerWrite write) =>
+        _tails.TryGetValue(write.Key, out Tail tail) && tail.Epoch == write.Epoch && tail.WriteSeq == write.WriteSeq - 1 ? tail : null;
+
+    private readonly record struct Tail(long Epoch, long WriteSeq, long LastIndex, long DroppedThrough);
 }

@@ -16,6 +16,7 @@ internal sealed class WriteStatement : IAsyncDisposable
     //
     // All parts see one snapshot, so a row cannot be deleted and inserted again: entries that the log already has are
     // overwritten, and only those past the new ones are deleted. The two deletes and the insert touch different rows.
+    // The head is dropped from where the last write left off: else each would step over all dead rows that no vacuum has removed yet.
     //
     // Raft: the term never falls (§5.1), a vote never changes within a term (§5.2), what is committed stays (rule 8).
     private const string Sql =
@@ -24,12 +25,13 @@ internal sealed class WriteStatement : IAsyncDisposable
             SELECT * FROM unnest(
                 $1::int[], $2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[],
                 $8::int[], $9::bigint[], $10::bigint[], $11::int[], $12::bool[], $13::bigint[],
-                $14::bigint[], $15::bigint[], $16::bigint[], $17::bigint[], $18::int[], $19::bigint[], $20::int[], $28::bytea[])
+                $14::bigint[], $15::bigint[], $16::bigint[], $17::bigint[], $18::int[], $19::bigint[], $20::int[], $28::bytea[],
+                $29::bigint[])
             WITH ORDINALITY AS w (
                 group_id, peer_id, epoch, write_seq, term, vote, commit_index, checksum,
                 first_index, last_index, log_checksum, replace_log, compact_through,
                 snapshot_epoch, snapshot_id, snapshot_index, snapshot_term, snapshot_chunks, snapshot_bytes,
-                snapshot_checksum, sightings, ordinal)
+                snapshot_checksum, sightings, dropped_before, ordinal)
         ),
         locked AS MATERIALIZED (
             SELECT p.group_id, p.peer_id FROM coordinator.peer p
@@ -62,7 +64,7 @@ internal sealed class WriteStatement : IAsyncDisposable
               AND (w.snapshot_index IS NULL
                    OR w.snapshot_index BETWEEN p.snapshot_index AND coalesce(w.last_index, p.last_index))
               AND w.compact_through <= coalesce(w.snapshot_index, p.snapshot_index)
-            RETURNING p.group_id, p.peer_id, w.ordinal, w.last_index AS keep_last,
+            RETURNING p.group_id, p.peer_id, w.ordinal, w.last_index AS keep_last, w.dropped_before,
                 CASE WHEN w.replace_log THEN w.snapshot_index ELSE w.compact_through END AS drop_through
         ),
         dropped_tail AS (
@@ -71,7 +73,7 @@ internal sealed class WriteStatement : IAsyncDisposable
         ),
         dropped_head AS (
             DELETE FROM coordinator.log e USING updated u
-            WHERE e.group_id = u.group_id AND e.peer_id = u.peer_id AND e.index <= u.drop_through
+            WHERE e.group_id = u.group_id AND e.peer_id = u.peer_id AND e.index > u.dropped_before AND e.index <= u.drop_through
         ),
         appended AS (
             INSERT INTO coordinator.log (group_id, peer_id, index, term, type, stamp, data, checksum)
@@ -205,6 +207,7 @@ internal sealed class WriteStatement : IAsyncDisposable
             .Add(batch.SnapshotIds).Add(batch.SnapshotIndexes).Add(batch.SnapshotTerms).Add(batch.SnapshotChunkCounts)
             .Add(batch.SnapshotBytes).Add(batch.SnapshotChecksums)
             .Add(batch.EntryWrites).Add(batch.EntryIndexes).Add(batch.EntryTerms).Add(batch.EntryTypes)
-            .Add(batch.EntryStamps).Add(batch.EntryData).Add(batch.EntryChecksums).Add(batch.Sightings);
+            .Add(batch.EntryStamps).Add(batch.EntryData).Add(batch.EntryChecksums).Add(batch.Sightings)
+            .Add(batch.Writes.Select(_tails.DroppedBefore).ToArray());
     }
 }

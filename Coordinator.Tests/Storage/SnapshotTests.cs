@@ -29,6 +29,32 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
+    public async Task The_log_is_compacted_in_slices_each_from_where_the_last_one_ended_and_no_row_is_left_behind()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer peer = await ActivateAsync(database);
+        SnapshotPointer pointer = await WriteChunksAsync(database, peer, id: 1, index: 14, [1]);
+        PeerWrite[] writes =
+        [
+            Write(peer, 1, Hard(commit: 14), Entry(11), Entry(12), Entry(13), Entry(14)),
+            Write(peer, 2, Hard(commit: 14)) with { Snapshot = pointer, CompactThrough = 11 },
+            Write(peer, 3, Hard(commit: 14), Entry(15)),
+            Write(peer, 4, Hard(commit: 14)) with { CompactThrough = 13 },
+        ];
+        LastStoredEntries tails = new();
+        List<long> droppedBefore = [];
+        foreach (PeerWrite write in writes)
+        {
+            droppedBefore.Add(tails.DroppedBefore(write));
+            tails.Ended(write, await database.WriteAsync(write));
+        }
+
+        Assert.Equal([0, 0, 11, 11], droppedBefore);
+        Assert.Equal(14, await QueryAsync<long>($"SELECT min(index) FROM coordinator.log WHERE peer_id = {peer.Key.Peer}"));
+        Assert.Equal(0, tails.DroppedBefore(Write(peer, 6, Hard(commit: 14))));
+    }
+
+    [Fact]
     public async Task A_chunk_written_twice_is_there_once()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
