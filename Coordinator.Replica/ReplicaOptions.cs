@@ -44,6 +44,9 @@ public sealed record ReplicaOptions
     /// <summary>Watches that wait at this replica; one more is refused.</summary>
     public int WatchesMax { get; init; } = 100_000;
 
+    /// <summary>From so many renewals of leases in one turn on, they share an entry.</summary>
+    public int SharedRenewalsMin { get; init; } = 4;
+
     /// <summary>A page of events ends behind the revision that exceeds it.</summary>
     public int WatchPageBytes { get; init; } = 256 * 1024;
 

@@ -13,6 +13,9 @@ internal sealed class Proposer(
     ReplicaContext replica, LogTime time, CommandAnswers answers, CommandChecks checks, LeadershipTransfer transfer,
     PeerChangeRequests peerChanges, FeatureLevelRaises raises)
 {
+    /// <summary>With the longest names their entry has about half a megabyte.</summary>
+    private const int SharedRenewalsMax = 1_000;
+
     private readonly List<CommandTicket> _commands = [];
     private readonly List<KeepAliveTicket> _keepAlives = [];
     private Proposal[] _proposals = new Proposal[256];
@@ -91,13 +94,14 @@ internal sealed class Proposer(
         // The entry that ends it may be on its way already; the next stamp may end more.
         bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
         bool hurries = due || (endsSomething && _commands.Count > 0);
+        CommandTicket[] shared = TakeSharedRenewals();
         RenewLease[] renewed = endsSomething && replica.State.FeatureLevel >= FeatureLevels.LeasesKeptAlive
             ? [.. _commands.Where(ticket => replica.State.Renews(ticket.Command)).Select(ticket => ticket.Command.RenewLease)]
             : [];
-        if (renewed.Length > 0
+        if (renewed.Length + shared.Length > 0
             || (_keepAlives.Count > 0 && (hurries || replica.NowUs - _keepAlivesSinceUs >= replica.Options.KeepAliveGatherUs)))
         {
-            ProposeKeepAlives(renewed);
+            ProposeKeepAlives(renewed, shared);
         }
         if (_commands.Count > 0)
             ProposeCommands();
@@ -105,13 +109,27 @@ internal sealed class Proposer(
             ProposeAdvanceTime();
     }
 
-    /// <param name="renewed">Leases that the stamps of their own renewals could end.</param>
-    private void ProposeKeepAlives(RenewLease[] renewed)
+    /// <summary>Renewals that change nothing but when their leases end need no entries of their own.</summary>
+    private CommandTicket[] TakeSharedRenewals()
     {
-        var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { renewed } };
+        if (_commands.Count < replica.Options.SharedRenewalsMin || replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
+            return [];
+        // Those at the front alone: a renewal must not pass a release or a policy that was asked for before it.
+        CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(SharedRenewalsMax)];
+        if (shared.Length < replica.Options.SharedRenewalsMin)
+            return [];
+        _commands.RemoveRange(0, shared.Length);
+        return shared;
+    }
+
+    /// <param name="renewed">Leases that the stamps of their own renewals could end.</param>
+    /// <param name="shared">Renewals that this entry answers.</param>
+    private void ProposeKeepAlives(RenewLease[] renewed, CommandTicket[] shared)
+    {
+        var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
         foreach (KeepAliveTicket ticket in _keepAlives)
             keepAlive.SessionIds.Add(ticket.SessionId);
-        var batch = new KeepAliveBatch(new Command { KeepAlive = keepAlive }, [.. _keepAlives])
+        var batch = new KeepAliveBatch(new Command { KeepAlive = keepAlive }, [.. _keepAlives], shared)
         {
             DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs,
         };

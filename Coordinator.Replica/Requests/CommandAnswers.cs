@@ -97,8 +97,10 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
     public void Refuse(KeepAliveTicket ticket, ErrorCode code) => replica.Effects.KeptAlive.Add(
         (ticket, new KeepAliveAnswer { SessionId = ticket.SessionId, Error = code }));
 
-    public void Refuse(KeepAliveBatch batch, ErrorCode code)
+    public void Refuse(KeepAliveBatch batch, ErrorCode code, string? message = null)
     {
+        foreach (CommandTicket renewal in batch.Renewals)
+            Complete(renewal, new CommandResult { Error = code }, message ?? Refusals.TextOf(code));
         foreach (KeepAliveTicket ticket in batch.Tickets)
             Refuse(ticket, code);
     }
@@ -172,6 +174,8 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
 
     private void AnswerKeepAlives(KeepAliveBatch batch)
     {
+        foreach (CommandTicket renewal in batch.Renewals)
+            Complete(renewal, replica.State.ResultOfShared(renewal.Command));
         foreach (KeepAliveTicket ticket in batch.Tickets)
         {
             bool alive = replica.State.TryGetSessionTtl(ticket.SessionId, out long ttlUs);
@@ -195,7 +199,7 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         foreach (CommandTicket ticket in _taken)
         {
             if (ticket is KeepAliveBatch batch)
-                Refuse(batch, code);
+                Refuse(batch, code, message);
             else
                 Complete(ticket, new CommandResult { Error = code }, message);
         }

@@ -124,6 +124,21 @@ public sealed partial class CoordinationState
     internal bool Renews(Command command) => command.RenewLease is { } renew
         && Holdings.FindLease(renew.Name, renew.LeaseId) is not null && !IsLeaseOfOther(renew.Name, renew.LeaseId, command);
 
+    /// <summary>
+    /// Whether the command, applied now, would renew a lease of its very caller. An entry that names nobody may do that in its place: if he
+    /// loses his right before, the lease ends (rule 28).
+    /// </summary>
+    internal bool OnlyExtends(Command command) => command is { RenewLease: { } renew, SessionId: 0, RequestId: 0 }
+        && Holdings.FindLease(renew.Name, renew.LeaseId)?.Lease!.Owner is { } owner
+        && (command.Identity is { } who ? owner.Name == who.Name && owner.Is(who.Groups, who.Operator) : owner.Name == command.Caller && owner.Is([], false))
+        && FindForbidden(command) == ErrorCode.Ok;
+
+    /// <summary>Of such a command, when the entry in its place has just been applied.</summary>
+    internal CommandResult ResultOfShared(Command renewal) =>
+        FindForbidden(renewal) is not ErrorCode.Ok and var forbidden ? new CommandResult { Error = forbidden }
+        : Renews(renewal) ? Holdings.ResultOfKeptAlive(renewal.RenewLease)
+        : new CommandResult { Error = ErrorCode.LeaseNotFound };
+
     /// <summary>Whether the lease is somebody else's; to that one it is as if it were not there.</summary>
     private bool IsLeaseOfOther(string name, long leaseId, Command command) =>
         Holdings.FindLease(name, leaseId) is { } lease && !Access.IsOwn(lease.Lease!.Owner, command.Identity);

@@ -157,8 +157,8 @@ public sealed partial class CoordinationState
     internal bool IsEarly(Command command, long unixMs) => command.AcquireLock is { Run: not null } acquire
         && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsGoingOn(acquire, out _);
 
-    /// <summary>The latest log time at which a live session is known to have been kept alive; 0: there is none.</summary>
-    internal long LastKeptAliveUs() => Sessions.LastKeptAliveUs();
+    /// <summary>The latest log time at which a live session or lease is known to have been kept alive; 0: there is none.</summary>
+    internal long LastKeptAliveUs() => Math.Max(Sessions.LastKeptAliveUs(), Holdings.LastRenewedUs());
 
     public bool TryGetSessionTtl(long sessionId, out long ttlUs)
     {

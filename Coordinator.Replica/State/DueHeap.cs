@@ -30,6 +30,9 @@ internal sealed class DueHeap
 
     public int Count => _items.Count;
 
+    /// <summary>In an order that differs between replicas.</summary>
+    public IReadOnlyList<DueItem> Items => _items;
+
     /// <summary>The earliest due time; <see cref="long.MaxValue"/>: there is none.</summary>
     public long NextDueUs => _items.Count == 0 ? long.MaxValue : _items[0].DueUs;
 

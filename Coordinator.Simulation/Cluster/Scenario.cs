@@ -10,6 +10,9 @@ namespace Coordinator.Simulation.Cluster;
 /// <summary>What a seed has chosen for its run: the cluster's shape, its options, and which faults it will meet.</summary>
 internal sealed record Scenario
 {
+    /// <summary>In every second seed from here on each renewal of a lease goes into a gathered entry. The seeds of planted bugs are below.</summary>
+    public const ulong SharedRenewalsFrom = 1_000_000;
+
     public required ulong Seed { get; init; }
 
     public required int Peers { get; init; }
@@ -87,6 +90,7 @@ internal sealed record Scenario
                 QuiesceElections = StreamOf(seed, nameof(ReplicaOptions.QuiesceElections)) is var rest && rest.Chance(0.6)
                     ? (int)rest.Between(1, 3)
                     : 0,
+                SharedRenewalsMin = seed >= SharedRenewalsFrom && seed < ReleaseWorkload.FirstSeed && seed % 2 == 0 ? 1 : int.MaxValue,
                 TailBytes = StreamOf(seed, nameof(ReplicaOptions.TailBytes)) is var tail && tail.Chance(0.3)
                     ? tail.Between(0, 2_000)
                     : 64L * 1024 * 1024,

@@ -68,6 +68,9 @@ internal sealed class MachineUnderTest
 
     public PeerWrite? Write { get; private set; }
 
+    /// <summary>The entries of all writes that it has begun.</summary>
+    public List<Entry> Written { get; } = [];
+
     public LoadedPeer Loaded(long epoch, HardState hardState, params Entry[] entries) => new(
         new PeerKey(0, Self), StorageIdOf(Self), epoch, WriteSeq: 0, hardState, _snapshot, entries);
 
@@ -94,6 +97,7 @@ internal sealed class MachineUnderTest
         Completed.AddRange(effects.Completed);
         Warnings.AddRange(effects.Warnings);
         Write = effects.Persist ?? Write;
+        Written.AddRange(effects.Persist?.Entries ?? []);
     }
 
     /// <summary>For who ends the write under way by itself; null: there is none.</summary>

@@ -74,6 +74,12 @@ internal sealed partial class HoldingTable
         }
     }
 
+    /// <summary>The latest log time as of which a live lease was renewed; 0: there is none.</summary>
+    public long LastRenewedUs() => due.Items.OfType<Claim>().Max(claim => claim.DueUs - claim.Lease?.TtlUs) ?? 0;
+
+    /// <summary>Of a lease that lives: what its renewal would have told.</summary>
+    public CommandResult ResultOfKeptAlive(RenewLease renew) => Told(FindLease(renew.Name, renew.LeaseId)!, Outcome.Done).Result;
+
     public Claim? FindLease(string name, long leaseId) =>
         Find(HoldingKind.Lease, name)?.Holders.First?.Value.Claim is { } lease && lease.Token == leaseId ? lease : null;
 
@@ -86,10 +92,13 @@ internal sealed partial class HoldingTable
         quotas.Count(lease, -1);
         lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
         quotas.Count(lease, 1);
-        long deadline = ApplyContext.After(context.LogTimeUs, terms.TtlUs);
-        due.Postpone(lease, deadline);
-        return WithTtl(lease, new OperationResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
+        // An entry without a stamp may have kept it alive as of a later time.
+        due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
+        return Told(lease, outcome);
     }
+
+    private static ApplyResult Told(Claim lease, Outcome outcome) =>
+        WithTtl(lease, new OperationResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
 
     private static ApplyResult WithTtl(Claim lease, OperationResult result)
     {

@@ -1,0 +1,156 @@
+using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Tests.Replica;
+
+/// <summary>Renewals of leases that come in one turn share an entry, and nobody can tell by his answer.</summary>
+public sealed class SharedRenewalTests
+{
+    private const long TtlUs = 1_000_000;
+    private const int Leases = 10;
+    private static readonly ConfState Alone = new() { Voters = [new(1)] };
+    private static readonly Identity Owner = new() { Name = "owner" };
+    private static readonly Identity Operator = new() { Name = "operator", Operator = true };
+
+    private MachineUnderTest _peer = null!;
+    private long[] _ids = [];
+
+    [Theory]
+    [InlineData(FeatureLevels.LeasesKeptAlive, 1)]
+    [InlineData(FeatureLevels.KnownBefore, Leases)]
+    public void They_are_answered_as_one_alone_is_once_they_are_committed_and_their_leases_last_from_then_on(int level, int entries)
+    {
+        Begin(level);
+        CommandTicket alone = Assert.Single(Submit(Renew(0)));
+        _peer.WriteAll();
+        _peer.Turn(afterUs: 400_000);
+
+        CommandTicket[] renewals = Submit(RenewAll());
+        Assert.Equal(entries, _peer.Write!.Entries.Count);
+        Assert.DoesNotContain(_peer.Completed, done => renewals.Contains(done.Ticket));
+        _peer.WriteAll();
+
+        Assert.Equal(ResultOf(alone), ResultOf(renewals[0]));
+        Assert.Equal(_ids.Select(id => (id, TtlUs)), renewals.Select(ResultOf).Select(result => (result.Token, result.TtlUs)));
+        Assert.Equal(Leases, HoldingsAfter(TtlUs - 50_000));
+        Assert.Equal(0, HoldingsAfter(100_000));
+    }
+
+    /// <summary>Their entries have no stamps, so the next leader has nothing else to tell how late it is.</summary>
+    [Fact]
+    public void After_all_peers_were_killed_a_lease_is_renewed_alone_and_the_others_end_in_their_time()
+    {
+        Begin();
+        for (int round = 0; round < 20; round++)
+        {
+            _peer.Turn(afterUs: 400_000);
+            Submit(RenewAll());
+            _peer.WriteAll();
+        }
+        RawNode raft = _peer.Machine.Raft;
+        Entry[] log = [.. _peer.Written];
+        _peer = new MachineUnderTest(
+            Alone, stored: loaded => loaded with { HardState = new HardState(raft.Term, new PeerId(1), raft.CommitIndex), Entries = log });
+        _peer.Turn();
+        _peer.Elect(voter: 0);
+        _peer.WriteAll();
+        Assert.Equal(Leases, HoldingsAfter(500_000));
+
+        CommandTicket alone = Assert.Single(Submit(Renew(0)));
+        _peer.WriteAll();
+        Assert.Equal(Outcome.Done, ResultOf(alone).Outcome);
+        Assert.Equal(1, HoldingsAfter(700_000));
+    }
+
+    [Fact]
+    public void A_lease_that_ends_before_the_entry_is_applied_is_not_renewed()
+    {
+        Begin();
+        Submit(Release(3));
+        CommandTicket[] renewals = Submit(RenewAll());
+        _peer.WriteAll();
+
+        Assert.Equal([3], Enumerable.Range(0, Leases).Where(lease => ResultOf(renewals[lease]).Error == ErrorCode.LeaseNotFound));
+    }
+
+    [Fact]
+    public void None_passes_what_was_asked_for_before_it()
+    {
+        Begin();
+        CommandTicket[] tickets = Submit([Release(0), .. RenewAll()]);
+        _peer.WriteAll();
+
+        Assert.Equal((ErrorCode.LeaseNotFound, ErrorCode.Ok), (ResultOf(tickets[1]).Error, ResultOf(tickets[2]).Error));
+    }
+
+    /// <summary>Rule 28.</summary>
+    [Fact]
+    public void A_right_that_is_taken_away_before_the_entry_is_applied_counts()
+    {
+        Begin();
+        Submit(new Command { Identity = Operator, PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } } });
+        CommandTicket[] renewals = Submit(RenewAll());
+        _peer.WriteAll();
+
+        Assert.All(renewals, renewal => Assert.Equal(ErrorCode.PermissionDenied, ResultOf(renewal).Error));
+        Assert.Equal(0, _peer.Machine.GetStatus().Holdings);
+    }
+
+    [Fact]
+    public void Those_of_anybody_but_the_very_owner_have_entries_of_their_own()
+    {
+        Begin();
+        Submit([.. RenewAll().Select(renewal => new Command(renewal) { Identity = new Identity(Owner) { Groups = { "new" } } })]);
+
+        Assert.Equal(Leases, _peer.Write!.Entries.Count);
+    }
+
+    [Fact]
+    public void Each_is_told_when_nobody_knows_what_became_of_the_entry()
+    {
+        Begin();
+        CommandTicket[] renewals = Submit(RenewAll());
+        _peer.Turn(machine => machine.Halt(ServiceState.Stopped, "The test says so."));
+
+        Assert.All(renewals, renewal => Assert.Equal(ErrorCode.OutcomeUnknown, ResultOf(renewal).Error));
+    }
+
+    private void Begin(int level = FeatureLevels.Known)
+    {
+        _peer = new MachineUnderTest(Alone, featureLevel: level);
+        _peer.Elect(voter: 0);
+        _peer.WriteAll();
+        CommandTicket[] acquires = Submit(
+            [.. Enumerable.Range(0, Leases).Select(lease => new Command { Identity = Owner, AcquireLease = new AcquireLease { Name = $"{lease}", TtlUs = TtlUs } })]);
+        _peer.WriteAll();
+        _ids = [.. acquires.Select(acquire => ResultOf(acquire).Token)];
+    }
+
+    private Command Renew(int lease) => new() { Identity = Owner, RenewLease = new RenewLease { Name = $"{lease}", LeaseId = _ids[lease] } };
+
+    private Command[] RenewAll() => [.. Enumerable.Range(0, Leases).Select(Renew)];
+
+    private Command Release(int lease) => new() { Identity = Owner, ReleaseLease = new ReleaseLease { Name = $"{lease}", LeaseId = _ids[lease] } };
+
+    private CommandTicket[] Submit(params Command[] commands)
+    {
+        CommandTicket[] tickets = [.. commands.Select(MachineUnderTest.Ticket)];
+        _peer.Turn(machine => Array.ForEach(tickets, machine.Submit));
+        return tickets;
+    }
+
+    private CommandResult ResultOf(CommandTicket ticket) => _peer.Completed.Single(done => done.Ticket == ticket).Answer.Result;
+
+    private long HoldingsAfter(long us)
+    {
+        const long StepUs = 50_000;
+        for (long passed = 0; passed < us; passed += StepUs)
+        {
+            _peer.Turn(afterUs: StepUs);
+            _peer.WriteAll();
+        }
+        return _peer.Machine.GetStatus().Holdings;
+    }
+}
