@@ -233,6 +233,8 @@ internal sealed class ClientLoop
                 StreamCall consumer = (StreamCall)input.Call!;
                 consumer.BeginWait();
                 _toWake.Add(consumer);
+                if (input.Items > 0)
+                    _machine.Taken(consumer.Stream, input.Items, input.Bytes, now);
                 break;
             case LoopInputKind.Connected:
                 _machine.Connected(input.Link!.Number, now);

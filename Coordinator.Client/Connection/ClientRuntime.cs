@@ -75,15 +75,17 @@ internal sealed class ClientRuntime : IAsyncDisposable
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
             do
             {
+                // Only when the consumer is back for the next one is it done with an item; of the last one its wait tells.
+                StreamItem? last = null;
                 while (call.TryRead(out StreamItem? item))
                 {
+                    if (last is not null)
+                        Post(call, new LoopInput(LoopInputKind.Taken, call, Items: 1, Bytes: last.Bytes));
                     cancellationToken.ThrowIfCancellationRequested();
-                    yield return item;
-                    // Only when the consumer is back for the next one is it done with this one.
-                    Post(call, new LoopInput(LoopInputKind.Taken, call, Items: 1, Bytes: item.Bytes));
+                    yield return last = item;
                 }
                 Task woken = call.WaitAsync();
-                Post(call, new LoopInput(LoopInputKind.Waits, call));
+                Post(call, new LoopInput(LoopInputKind.Waits, call, Items: last is null ? 0 : 1, Bytes: last?.Bytes ?? 0));
                 await woken.ConfigureAwait(false);
             }
             while (call.HasItems);

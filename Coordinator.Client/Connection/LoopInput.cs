@@ -8,7 +8,7 @@ internal enum LoopInputKind
     Cancel,
     Taken,
 
-    /// <summary>The consumer of a stream has all that there is.</summary>
+    /// <summary>The consumer of a stream has all that there is, and is done with the items that it names.</summary>
     Waits,
     Connected,
     Disconnected,

@@ -12,9 +12,12 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
     private readonly MessageParser<T> _parser;
     private readonly Func<T, Fragment?> _fragmentOf;
     private readonly Reassembler _reassembler;
+    private readonly Func<T, long, T>? _repeat;
 
-    internal FrameDecoder(MessageParser<T> parser, Func<T, Fragment?> fragmentOf, ReassemblyLimits limits)
+    /// <param name="repeat">Makes a frame with the same page of a watch and another correlation id; null: these frames have no pages.</param>
+    internal FrameDecoder(MessageParser<T> parser, Func<T, Fragment?> fragmentOf, ReassemblyLimits limits, Func<T, long, T>? repeat = null)
     {
+        _repeat = repeat;
         _parser = parser.WithDiscardUnknownFields(true);
         _fragmentOf = fragmentOf;
         _reassembler = new Reassembler(limits);
@@ -29,14 +32,24 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
             return new FramingError(ErrorCode.InvalidRequest, "A message holds no frame.");
         if (message.Length > Limits.MessageBytesMax)
             return new FramingError(ErrorCode.RequestTooLarge, $"A message is over {Limits.MessageBytesMax} bytes.");
+        T? before = null;
+        ReadOnlySpan<byte> bodyBefore = [];
         while (!message.IsEmpty)
         {
             if (LengthProblem(message, out int length) is { } problem)
                 return problem;
             ReadOnlySpan<byte> frame = message.Slice(FrameLimits.HeaderBytes, length);
             message = message[(FrameLimits.HeaderBytes + length)..];
-            if (DecodeFrame(frame, frames) is { } error)
+            // Watchers of one key are sent the same page, one after the other: it is read once.
+            ReadOnlySpan<byte> body = BodyOf(frame, out long correlationId);
+            if (before is not null && !body.IsEmpty && body.SequenceEqual(bodyBefore))
+            {
+                frames.Add(_repeat!(before, correlationId));
+                continue;
+            }
+            if ((Parse(frame, out before) ?? Add(before!, frames)) is { } error)
                 return error;
+            bodyBefore = _repeat is null ? [] : body;
         }
         return null;
     }
@@ -59,10 +72,33 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
             : null;
     }
 
-    private FramingError? DecodeFrame(ReadOnlySpan<byte> bytes, ICollection<T> frames)
+    /// <summary>What follows the correlation id; nothing, unless the frame begins with one and has one more field, a watch's page.</summary>
+    private static ReadOnlySpan<byte> BodyOf(ReadOnlySpan<byte> frame, out long correlationId)
     {
-        if (Parse(bytes, out T? frame) is { } error)
-            return error;
+        const byte IdTag = ServerFrame.CorrelationIdFieldNumber << 3;
+        const byte PageTag = (ServerFrame.WatchPageFieldNumber << 3) | (int)WireFormat.WireType.LengthDelimited;
+        correlationId = 0;
+        return frame is [IdTag, .. var afterTag] && AfterVarint(afterTag, out correlationId) is [PageTag, .. var page] body
+            && AfterVarint(page, out long length) is { Length: > 0 and var rest } && rest == length
+                ? body
+                : [];
+    }
+
+    /// <summary>Nothing if there is no whole one of up to 63 bits.</summary>
+    private static ReadOnlySpan<byte> AfterVarint(ReadOnlySpan<byte> bytes, out long value)
+    {
+        value = 0;
+        for (int i = 0; i < Math.Min(bytes.Length, 9); i++)
+        {
+            value |= (long)(bytes[i] & 0x7F) << (7 * i);
+            if (bytes[i] < 0x80)
+                return bytes[(i + 1)..];
+        }
+        return [];
+    }
+
+    private FramingError? Add(T? frame, ICollection<T> frames)
+    {
         if (_fragmentOf(frame!) is not { } piece)
         {
             frames.Add(frame!);
@@ -98,6 +134,8 @@ public static class FrameDecoder
     public static FrameDecoder<ClientFrame> ForSilo(ReassemblyLimits? limits = null) =>
         new(ClientFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Requests);
 
+    /// <summary>Frames may share a <see cref="WatchPage"/>, which is only to be read.</summary>
     public static FrameDecoder<ServerFrame> ForClient(ReassemblyLimits? limits = null) =>
-        new(ServerFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Answers);
+        new(ServerFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Answers,
+            (frame, correlationId) => new ServerFrame { CorrelationId = correlationId, WatchPage = frame.WatchPage });
 }

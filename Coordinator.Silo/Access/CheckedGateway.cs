@@ -137,18 +137,42 @@ internal sealed class CheckedGateway(
 
     /// <summary>A page with an error is the last.</summary>
     /// <inheritdoc cref="ExecuteAsync"/>
-    public async IAsyncEnumerable<WatchPage> WatchAsync(
-        int? requestedGroup, Watch watch, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
+    public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, CancellationToken abandoned) =>
+        WatchAsync(requestedGroup, watch, caller, isNew: true, abandoned);
+
+    /// <summary>Later pages of a watch that has begun: it counts for its caller's quotas already, and outlasts any time without a leader.</summary>
+    /// <param name="next">Where it stands; only read.</param>
+    public async IAsyncEnumerable<WatchPage> GoOnWatchingAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        bool isUnserved;
+        do
+        {
+            isUnserved = false;
+            bool isFirst = true;
+            await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
+            {
+                // The gateway takes it for a new one, and has waited for a leader as long as a request may.
+                isUnserved = isFirst && page.Error == ErrorCode.NoQuorum;
+                isFirst = false;
+                if (!isUnserved)
+                    yield return page;
+            }
+        }
+        while (isUnserved);
+    }
+
+    private async IAsyncEnumerable<WatchPage> WatchAsync(
+        int? requestedGroup, Watch watch, Caller caller, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
     {
         watch.Identity = caller.Identity;
-        GroupRoute route = (WatchRules.Check(watch) ?? quota?.Take(caller)) is { } refusal
+        GroupRoute route = (WatchRules.Check(watch) ?? (isNew ? quota?.Take(caller) : null)) is { } refusal
             ? new GroupRoute(0, refusal)
             : GroupRules.Route(watch, requestedGroup, Groups);
         IAsyncEnumerator<WatchPage>? pages = null;
         bool isCounted = false;
         try
         {
-            if (route.Refusal is null && watches is not null && WatchQuota.IsCounted(watch))
+            if (isNew && route.Refusal is null && watches is not null && WatchQuota.IsCounted(watch))
             {
                 if (await AskForPageAsync(EnterAsync) is { } refused)
                 {

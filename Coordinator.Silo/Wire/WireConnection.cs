@@ -8,7 +8,10 @@ namespace Coordinator.Silo.Wire;
 
 /// <summary>What the connections of a silo have in common.</summary>
 internal sealed record WireSettings(
-    CheckedGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger);
+    CheckedGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger)
+{
+    public SharedWatches Watches { get; } = new(Gateway);
+}
 
 /// <summary>
 /// One client's connection from its hello to its end. Invariant: when <see cref="RunAsync"/> has ended nothing of it
@@ -39,7 +42,7 @@ internal sealed class WireConnection : IDisposable
         _outbox = new WireOutbox(socket, settings.Options);
         _watches = new SessionEndSubscriptions(settings.Gateway.Gateways,
             ended => _outbox.Send(new ServerFrame { SessionEnded = ended }), settings.Options.SessionsPerConnectionMax);
-        _requests = new WireRequests(settings.Gateway, _outbox, _watches, settings.Options, caller);
+        _requests = new WireRequests(settings.Gateway, settings.Watches, _outbox, _watches, settings.Options, caller);
     }
 
     public async Task RunAsync(CancellationToken stopping)

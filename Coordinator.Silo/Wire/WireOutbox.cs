@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Silo.Http;
+using Google.Protobuf;
 
 namespace Coordinator.Silo.Wire;
 
@@ -17,8 +18,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     /// <summary>Larger answers wait for room. All the smaller ones that a connection may ask for at a time don't take much.</summary>
     public const int SmallBytesMax = 4096;
 
-    private readonly Channel<(ServerFrame Frame, int Bytes)> _waiting =
-        Channel.CreateUnbounded<(ServerFrame, int)>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly Channel<(IMessage Frame, int Bytes)> _waiting =
+        Channel.CreateUnbounded<(IMessage, int)>(new UnboundedChannelOptions { SingleReader = true });
     private readonly OutgoingFrames _frames = new();
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
     private CancellationTokenSource _sendTimeout = new();
@@ -34,7 +35,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     public void Send(ServerFrame frame) => Send(frame, frame.CalculateSize());
 
     /// <param name="bytes">The frame's size.</param>
-    public void Send(ServerFrame frame, int bytes)
+    public void Send(IMessage frame, int bytes)
     {
         if (Interlocked.Add(ref _waitingBytes, bytes) <= options.OutgoingBytesMax)
         {
@@ -44,6 +45,18 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         Overflowed = true;
         _waiting.Writer.TryComplete();
         socket.Abort();
+    }
+
+    /// <summary>Sends a page that others are sent too. Calls nobody, so a lock may be held.</summary>
+    /// <returns>False: there is no room for it now.</returns>
+    public bool TrySendPage(long correlationId, ByteString page)
+    {
+        EncodedPageFrame frame = new() { CorrelationId = correlationId, WatchPage = page };
+        int bytes = frame.CalculateSize();
+        if (Interlocked.Read(ref _waitingBytes) + bytes > options.WatchBytesMax)
+            return false;
+        Interlocked.Add(ref _waitingBytes, bytes);
+        return _waiting.Writer.TryWrite((frame, bytes));
     }
 
     /// <summary>
@@ -106,7 +119,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     {
         while (true)
         {
-            while (_waiting.Reader.TryRead(out (ServerFrame Frame, int Bytes) next))
+            while (_waiting.Reader.TryRead(out (IMessage Frame, int Bytes) next))
                 Add(next.Frame, next.Bytes);
             long before = _frames.PendingBytes;
             int written = _frames.WriteMessage(_message);
@@ -122,9 +135,9 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     }
 
     // A small page goes behind all else too, so that the pages of a watch keep their order.
-    private void Add(ServerFrame frame, int bytes)
+    private void Add(IMessage frame, int bytes)
     {
-        if (bytes > SmallBytesMax || frame.BodyCase == ServerFrame.BodyOneofCase.WatchPage)
+        if (bytes > SmallBytesMax || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
             _frames.AddBulk(frame, bytes);
         else
             _frames.Add(frame, bytes);

@@ -12,7 +12,8 @@ namespace Coordinator.Silo.Wire;
 /// abandoned, and a watch its pages; past the bound on open ones the answer says so, and nothing was proposed.
 /// </summary>
 internal sealed class WireRequests(
-    CheckedGateway gateway, WireOutbox outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options, Caller caller)
+    CheckedGateway gateway, SharedWatches shared, WireOutbox outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
+    Caller caller)
 {
     private readonly OpenRequests _open = new();
     private readonly RequestLimits _limits = new(options);
@@ -132,30 +133,75 @@ internal sealed class WireRequests(
     /// </summary>
     private async Task WatchAsync(OpenRequest request, int group, Watch watch)
     {
-        WatchPage? last = null;
+        WatchPage? last;
         // Many pages may be ready at once, and the connection has to read on meanwhile.
         await Task.Yield();
         try
         {
             await outbox.WhenRoomAsync(request.Token);
-            await foreach (WatchPage page in gateway.WatchAsync(group, watch, caller, request.Token))
-            {
-                last = page;
-                if (page.Error != ErrorCode.Ok)
-                    break;
-                await outbox.WhenRoomAsync(
-                    () => outbox.Send(new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = page }), request.Token);
-                await outbox.WhenRoomAsync(request.Token);
-            }
+            // Open until the end, whoever asks for the later pages: it counts for the caller's quota.
+            await using IAsyncEnumerator<WatchPage> pages = gateway.WatchAsync(group, watch, caller, request.Token).GetAsyncEnumerator(request.Token);
+            last = await SendPagesAsync(request, group, watch, pages);
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
             // Abandoned, and then nothing is sent; or the silo stops; or the connection has ended, and nobody reads it.
             last = new WatchPage { Error = ErrorCode.Stopping, Message = RequestLimits.Stopping };
         }
-        if (last is null or { Error: ErrorCode.Ok })
-            last = new WatchPage { Error = ErrorCode.Internal, Message = ErrorText.Of(ErrorCode.Internal) };
+        last ??= new WatchPage { Error = ErrorCode.Internal, Message = ErrorText.Of(ErrorCode.Internal) };
         Send(request, new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = last });
+    }
+
+    /// <returns>The page with the error that ends the watch, which is not sent; null: its pages have ended without one.</returns>
+    private async Task<WatchPage?> SendPagesAsync(OpenRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages)
+    {
+        SharedWatches.Watcher? watcher = null;
+        try
+        {
+            while (await pages.MoveNextAsync())
+            {
+                WatchPage page = pages.Current;
+                if (page.Error != ErrorCode.Ok)
+                    return page;
+                await SendPageAsync(request, page);
+                // The others are one session's own, or rare.
+                if (watch is { Config: null, Election: null })
+                    continue;
+                watcher ??= shared.Add(group, watch, caller, outbox, request.CorrelationId);
+                watcher.Advance(page);
+                // The last page of his own stays in memory until the watch ends.
+                if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.SmallBytesMax)
+                    return await SendSharedPagesAsync(request, watcher);
+            }
+            return null;
+        }
+        finally
+        {
+            watcher?.Dispose();
+        }
+    }
+
+    /// <inheritdoc cref="SendPagesAsync"/>
+    private async Task<WatchPage?> SendSharedPagesAsync(OpenRequest request, SharedWatches.Watcher watcher)
+    {
+        while (await watcher.FollowAsync(request.Token) is { Count: > 0 } owed)
+        {
+            while (owed.TryDequeue(out WatchPage? page))
+            {
+                if (page.Error != ErrorCode.Ok)
+                    return page;
+                await SendPageAsync(request, page);
+                watcher.Advance(page);
+            }
+        }
+        return null;
+    }
+
+    /// <summary>Ends when there is room for the next one.</summary>
+    private async Task SendPageAsync(OpenRequest request, WatchPage page)
+    {
+        await outbox.WhenRoomAsync(() => outbox.Send(new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = page }), request.Token);
+        await outbox.WhenRoomAsync(request.Token);
     }
 
     private void Send(OpenRequest request, ServerFrame answer) => Send(request, answer, answer.CalculateSize());

@@ -46,6 +46,22 @@ public sealed class BulkFrameTests
         Assert.Equal(answers, _received.Where(frame => frame.Query is not null).OrderBy(frame => frame.CorrelationId));
     }
 
+    [Fact]
+    public void A_page_that_is_encoded_once_arrives_as_any_other_and_equal_ones_in_a_row_are_read_once()
+    {
+        WatchPage one = Page(0, 100).WatchPage, other = Page(0, 101).WatchPage;
+        (long Id, WatchPage Page)[] sent = [(1, one), (300, one), (long.MaxValue, one), (4, other), (5, one), (0, one), (-1, one), (8, new()), (9, new())];
+        foreach ((long id, WatchPage page) in sent)
+        {
+            EncodedPageFrame frame = new() { CorrelationId = id, WatchPage = page.ToByteString() };
+            _outgoing.AddBulk(frame, frame.CalculateSize());
+        }
+        Receive();
+
+        Assert.Equal(sent.Select(frame => new ServerFrame { CorrelationId = frame.Id, WatchPage = frame.Page }), _received);
+        Assert.Same(_received[0].WatchPage, _received[2].WatchPage);
+    }
+
     [Theory]
     [InlineData(100)]
     [InlineData(20_000)]

@@ -1,0 +1,150 @@
+using System.Runtime.CompilerServices;
+using System.Threading.Channels;
+using Coordinator.Client;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Wire;
+using Coordinator.Tests.Integrations;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Coordinator.Tests.Silo;
+
+/// <summary>Many watchers of one key.</summary>
+public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedGroup>
+{
+    private const int Many = 3 * SharedWatches.WatchersMin;
+
+    /// <summary>The smaller room takes a few pages: most watchers fall behind and join again, all the time.</summary>
+    [Theory]
+    [InlineData(1024 * 1024)]
+    [InlineData(16 * 1024)]
+    public async Task Each_is_told_every_revision_once_and_in_order_while_others_come_and_go(int roomBytes)
+    {
+        const int Writes = 120;
+        string key = $"shared/{roomBytes}";
+        await using HttpTestSilo silo = await served.ServeAsync(options => options.WatchBytesMax = roomBytes);
+        await using CoordinatorClient one = ClientOf(silo), other = ClientOf(silo);
+        using CancellationTokenSource patience = new(ServedGroup.Patience);
+        List<Task> watchers = [];
+        for (int version = 1; version <= Writes; version++)
+        {
+            Coordinator.Client.ConfigEntry put = await PutAsync(key, version);
+            // Some begin with this write and some with the next; each third leaves soon.
+            for (int i = 0; i < (version == 1 ? Many : 1) && version < Writes - 10; i++)
+            {
+                int skipped = watchers.Count % 2;
+                int count = watchers.Count % 3 == 0 ? 5 : Writes - version + 1 - skipped;
+                watchers.Add(WatchAsync(watchers.Count % 5 < 2 ? one : other, put.ModifyRevision + skipped, version + skipped, count));
+            }
+        }
+        await Task.WhenAll(watchers);
+
+        async Task WatchAsync(CoordinatorClient client, long fromRevision, int firstVersion, int count)
+        {
+            List<ConfigUpdate> told = await client.Configuration.WatchAsync(key, new WatchOptions { FromRevision = fromRevision })
+                .Take(count).ToListAsync(patience.Token);
+            Assert.Equal(Enumerable.Range(firstVersion, count), told.Select(update => (int)Assert.Single(update.Changes).Entry!.Version));
+        }
+    }
+
+    [Fact]
+    public async Task The_group_is_asked_once_for_all_of_one_identity_wherever_they_are_and_no_more_when_the_last_has_left()
+    {
+        using Audience audience = new();
+        Task[] following =
+        [
+            .. Enumerable.Range(0, Many).Select(i => audience.FollowAsync(new Identity { Name = "a", Address = $"10.0.0.{i}" })),
+            .. Enumerable.Range(0, Many).Select(_ => audience.FollowAsync(new Identity { Name = "a", Groups = { "more" } })),
+            .. Enumerable.Range(0, Many).Select(_ => audience.FollowAsync(new Identity { Name = "b" })),
+        ];
+        Assert.Equal(3, audience.Asked.Count);
+
+        await audience.Abandoned.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(following).WaitAsync(ServedGroup.Patience));
+        Assert.All(audience.Asked, asked => Assert.True(asked.Abandoned.IsCancellationRequested));
+    }
+
+    /// <summary>Asked for again it might be compacted by then.</summary>
+    [Theory]
+    [InlineData("an error")]
+    [InlineData("more than there is room for")]
+    [InlineData("a revision of two pages")]
+    public async Task What_cannot_go_into_their_outboxes_at_once_each_is_given_to_send(string what)
+    {
+        WatchPage small = ScriptedWatches.Page(9, ScriptedWatches.Put("k", 8));
+        WatchPage[] owed = what switch
+        {
+            "an error" => [new WatchPage { Error = ErrorCode.PermissionDenied }],
+            "more than there is room for" => [ScriptedWatches.Page(9, ScriptedWatches.Put("k", 8, new string('x', new HttpInterfaceOptions().WatchBytesMax)))],
+            _ => [new WatchPage(small) { NextRevision = 8, Continues = true }, small],
+        };
+        using Audience audience = new();
+        Task<(Watch Next, WatchPage[] Owed)>[] following = [.. Enumerable.Range(0, Many).Select(_ => audience.FollowAsync(new Identity()))];
+        foreach (WatchPage page in owed.Prepend(ScriptedWatches.Page(8, ScriptedWatches.Put("k", 7))))
+            Assert.Single(audience.Asked).Pages.TryWrite(page);
+
+        Assert.All(await Task.WhenAll(following).WaitAsync(ServedGroup.Patience), left =>
+        {
+            Assert.Equal(8, left.Next.Config.FromRevision);
+            Assert.Equal(owed.Select(page => (page.Error, page.NextRevision, page.Continues)), left.Owed.Select(page => (page.Error, page.NextRevision, page.Continues)));
+        });
+    }
+
+    [Fact]
+    public async Task They_outlast_a_time_without_a_leader()
+    {
+        using Audience audience = new();
+        Task[] following = [.. Enumerable.Range(0, Many).Select(_ => audience.FollowAsync(new Identity()))];
+        Assert.Single(audience.Asked).Pages.TryWrite(new WatchPage { Error = ErrorCode.NoQuorum });
+
+        await WireConnectionTests.WaitUntilAsync(() => audience.Asked.Count == 2);
+        Assert.DoesNotContain(following, task => task.IsCompleted);
+    }
+
+    private static CoordinatorClient ClientOf(HttpTestSilo silo) => new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString().TrimEnd('/')] });
+
+    private async Task<Coordinator.Client.ConfigEntry> PutAsync(string key, int version)
+    {
+        await served.Client.Configuration.PutAsync(key, new byte[version % 10 == 0 ? 40_000 : 1_000]);
+        return (await served.Client.Configuration.GetAsync(key))!;
+    }
+
+    /// <summary>Watchers of one key from revision 5 on, at a group whose pages the test writes.</summary>
+    private sealed class Audience : IDisposable
+    {
+        private readonly SharedWatches _shared;
+        private readonly WireOutbox _outbox = new(null!, new HttpInterfaceOptions());
+
+        public Audience() => _shared = new SharedWatches(
+            new CheckedGateway([new HttpMemoryGateway { Watching = (_, abandoned) => YieldAsync(abandoned) }], NullLogger.Instance));
+
+        public System.Collections.Concurrent.ConcurrentQueue<(ChannelWriter<WatchPage> Pages, CancellationToken Abandoned)> Asked { get; } = [];
+
+        public CancellationTokenSource Abandoned { get; } = new();
+
+        /// <returns>Where he stands when he leaves, and what he has to send by himself.</returns>
+        public async Task<(Watch Next, WatchPage[] Owed)> FollowAsync(Identity who)
+        {
+            Watch watch = new() { Config = new WatchConfig { Key = "k", FromRevision = 5 } };
+            SharedWatches.Watcher watcher = _shared.Add(0, watch, new Caller(who), _outbox, correlationId: 1);
+            WatchPage[] owed = [.. await watcher.FollowAsync(Abandoned.Token)];
+            return (watcher.Next, owed);
+        }
+
+        public void Dispose()
+        {
+            Abandoned.Cancel();
+            Abandoned.Dispose();
+            _outbox.Dispose();
+        }
+
+        private async IAsyncEnumerable<WatchPage> YieldAsync([EnumeratorCancellation] CancellationToken abandoned)
+        {
+            Channel<WatchPage> pages = Channel.CreateUnbounded<WatchPage>();
+            Asked.Enqueue((pages.Writer, abandoned));
+            await foreach (WatchPage page in pages.Reader.ReadAllAsync(abandoned))
+                yield return page;
+        }
+    }
+}
