@@ -3,7 +3,7 @@ using System.Runtime.Loader;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>All assemblies of the repository once more, beside those that run, some of them with a bug.</summary>
+/// <summary>Assemblies with a bug, and those of the repository that depend on them, once more beside those that run. The others are compiled already.</summary>
 internal sealed class PlantedAssemblies : AssemblyLoadContext
 {
     private readonly Dictionary<string, byte[]> _changed;
@@ -21,9 +21,12 @@ internal sealed class PlantedAssemblies : AssemblyLoadContext
     {
         if (_changed.TryGetValue(assemblyName.Name!, out byte[]? changed))
             return LoadFromStream(new MemoryStream(changed));
-        string path = Path.Combine(AppContext.BaseDirectory, $"{assemblyName.Name}.dll");
-        return assemblyName.Name!.StartsWith("Coordinator.", StringComparison.Ordinal) && File.Exists(path)
-            ? LoadFromAssemblyPath(path)
-            : null;
+        return IsAffected(assemblyName.Name!) ? LoadFromAssemblyPath(PathOf(assemblyName.Name!)) : null;
     }
+
+    private static string PathOf(string name) => Path.Combine(AppContext.BaseDirectory, $"{name}.dll");
+
+    private bool IsAffected(string name) => _changed.ContainsKey(name)
+        || (name.StartsWith("Coordinator.", StringComparison.Ordinal) && File.Exists(PathOf(name))
+            && Default.LoadFromAssemblyName(new AssemblyName(name)).GetReferencedAssemblies().Any(used => IsAffected(used.Name!)));
 }

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Running;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// This program with a bug: compiled and loaded once more, beside itself, if the bug is in its source. Then it has all types of
+/// This program with a bug: compiled and loaded once more, beside itself, if the bug is in its source. Then it has types of
 /// the repository anew, so only those of the base class library go in and out.
 /// </summary>
 internal sealed class PlantedProgram
