@@ -25,6 +25,25 @@ internal static class ProcessTimes
             ? fields[11..15].Sum(ticks => double.Parse(ticks, CultureInfo.InvariantCulture))
             : 0) / TicksPerSecond);
 
+    /// <summary>How often each thread that lives was given a processor, by its folder.</summary>
+    public static Dictionary<string, long> Switches(IEnumerable<int> pids)
+    {
+        Dictionary<string, long> switches = [];
+        foreach (int pid in pids)
+        {
+            try
+            {
+                foreach (string thread in Directory.EnumerateDirectories($"/proc/{pid}/task"))
+                    switches[thread] = long.Parse(File.ReadAllText($"{thread}/schedstat").Split(' ')[2], CultureInfo.InvariantCulture);
+            }
+            catch (IOException)
+            {
+                continue; // It has ended, or one of its threads: those that are missing now are not counted.
+            }
+        }
+        return switches;
+    }
+
     public static long ResidentBytes(int pid)
     {
         using var process = Process.GetProcessById(pid);

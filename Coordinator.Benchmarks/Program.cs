@@ -9,6 +9,7 @@ return args switch
 {
     ["compare", .. string[] rest] => await CompareCommand.RunAsync(rest),
     ["smoke", .. string[] rest] => await SmokeBenchmark.RunAsync(rest),
+    ["stages", .. string[] rest] => await StagesBenchmark.RunAsync(rest),
     ["raft", .. string[] rest] => RaftBenchmark.Run(rest),
     ["links", .. string[] rest] => await LinkBenchmark.RunAsync(rest),
     ["idle", .. string[] rest] => await IdleBenchmark.RunAsync(rest),
@@ -34,6 +35,8 @@ static int Usage()
                                                    alone: see docs/performance.md
           smoke [--seconds N] [--listen ADDRESS]   acquire+release and put with 1 and 100 workers, through the client, against
                                                    a silo of its own (or the one at ADDRESS): rate, p50 and p99
+          stages [--seconds N]                     where the time of a put goes in three silos of the Orleans host, with 1 and 100 workers:
+                                                   stages, messages, hand-overs between threads, and switches of the processor
           raft [--seconds N]                       the bare core in memory: three nodes, 128-byte entries, batches beside the
                                                    naive one-at-a-time loop
           links [--seconds N]                      one link between two silos over loopback: heartbeats, and appends of 128

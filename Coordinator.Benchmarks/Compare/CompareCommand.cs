@@ -9,7 +9,10 @@ namespace Coordinator.Benchmarks.Compare;
 internal sealed class CompareCommand
 {
     private static readonly Row[] WarmUpRows =
-        [new("lock", 100), new("put-100", 100), new("get-linearizable", 100), new("lock", 1), new("put-100", 1)];
+    [
+        new("lock", 100), new("put-100", 100), new("get-linearizable", 100), new("lease-renew", 100), Row.All.Single(row => row.Name == "watch-fanout"),
+        new("lock", 1), new("put-100", 1),
+    ];
 
     private readonly CompareOptions _options;
     private readonly CancellationToken _stopped;

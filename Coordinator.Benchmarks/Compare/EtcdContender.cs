@@ -61,7 +61,10 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                     () => ClientOf(loop).VersionAsync(key), version => ClientOf(loop).CompareAndSetAsync(key, value, version)))];
                 return new Workload(loop => versions[loop].ChangeAsync(), clients);
             case "lease-renew" or "keepalive":
-                long[] renewed = await Task.WhenAll(names.Select((_, loop) => ClientOf(loop).GrantLeaseAsync(cancellationToken)));
+                List<long> renewed = [];
+                // etcd refuses requests while more than 5,000 wait to be applied.
+                foreach (int[] loops in Enumerable.Range(0, row.Loops).Chunk(1_000))
+                    renewed.AddRange(await Task.WhenAll(loops.Select(loop => ClientOf(loop).GrantLeaseAsync(cancellationToken))));
                 EtcdKeepAlives[] streams = [.. clients.Select(client => new EtcdKeepAlives(client))];
                 return new Workload(loop => streams[loop % streams.Length].RenewAsync(renewed[loop]), [.. clients, .. streams]);
             case "watch-fanout":

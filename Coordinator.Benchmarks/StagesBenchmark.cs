@@ -1,0 +1,77 @@
+using System.Globalization;
+using Coordinator.Benchmarks.Compare;
+
+namespace Coordinator.Benchmarks;
+
+/// <summary>Where the time of a put goes, by what the silos' metrics and Linux count meanwhile. Means, so that the stages add up.</summary>
+internal static class StagesBenchmark
+{
+    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(40);
+    private static readonly Row[] Rows = [new("put-100", 100), new("put-100", 1)];
+
+    public static async Task<int> RunAsync(string[] args)
+    {
+        if (NumberOption.Seconds.Parse("stages", args) is not { } seconds)
+            return 2;
+        if (!OperatingSystem.IsLinux())
+        {
+            Console.Error.WriteLine("stages reads /proc, which only Linux has.");
+            return 2;
+        }
+        return await StopSignals.RunAsync(stopped => RunAsync(TimeSpan.FromSeconds(seconds), stopped));
+    }
+
+    private static async Task RunAsync(TimeSpan duration, CancellationToken stopped)
+    {
+        Console.WriteLine(Machine.Description);
+        using HttpClient http = new();
+        await using SiloCluster cluster = await SiloCluster.StartAsync(isOrleans: true, stopped);
+        SiloContender silos = new(cluster, "orleans");
+        foreach (Row row in Rows)
+            await Measurement.WarmUpAsync(silos, row, WarmUp / Rows.Length, stopped);
+        foreach (Row row in Rows.Reverse())
+        {
+            await using Workload workload = await silos.PrepareAsync(row, stopped);
+            string[] addresses = await cluster.AddressesAsync(stopped);
+            Dictionary<string, double>[] before = await ReadMetricsAsync(http, addresses, stopped);
+            Dictionary<string, long> switchesBefore = ProcessTimes.Switches(cluster.SiloPids);
+            Figures figures = await Measurement.RunAsync(silos, workload, row, duration, stopped);
+            long switches = ProcessTimes.Switches(cluster.SiloPids).Sum(thread => thread.Value - switchesBefore.GetValueOrDefault(thread.Key, thread.Value));
+            Dictionary<string, double>[] after = await ReadMetricsAsync(http, addresses, stopped);
+            Print(row, figures, switches, (silo, name) => after[silo].GetValueOrDefault(name) - before[silo].GetValueOrDefault(name));
+        }
+    }
+
+    /// <param name="rise">Of a metric of a silo; the first is the leader's.</param>
+    private static void Print(Row row, Figures figures, long switches, Func<int, string, double> rise)
+    {
+        double Mean(int silo, string name) => rise(silo, $"{name}_sum") / rise(silo, $"{name}_count");
+        double puts = rise(0, "coordinator_command_commit_duration_seconds_count");
+        string Each(string name) => $"{rise(0, name) / puts:F2} in the leader's silo, {(rise(1, name) + rise(2, name)) / 2 / puts:F2} in a follower's";
+        double whole = 1000 * row.Workers / figures.OpsPerSecond;
+        double inbox = 1000 * Mean(0, "coordinator_command_queue_duration_seconds");
+        double commit = 1000 * Mean(0, "coordinator_command_commit_duration_seconds");
+        Console.WriteLine($"""
+
+            {row.Workers} workers, {figures.OpsPerSecond:F0} puts a second. One put:
+              {whole - inbox - commit,6:F2} ms  client, both ways of the connection, and the silo's interface
+              {inbox,6:F2} ms  the inbox of the leader's loop
+              {commit,6:F2} ms  until a majority has it on disk, and the leader has applied it
+              {whole,6:F2} ms  in all
+              a write of the leader to PostgreSQL: {1000 * Mean(0, "coordinator_storage_write_duration_seconds"):F2} ms, {Mean(0, "coordinator_storage_write_entries"):F1} entries
+              messages sent: {Each("coordinator_peer_messages_total")}
+              hand-overs through the thread pool: {Each("dotnet_thread_pool_work_item_count_total")}
+              switches of a processor to a thread of a silo: {switches / puts:F1}
+              processor time: {string.Join(", ", figures.ProcessorSeconds.Select(one => $"{one.Key} {one.Value * 100:F0} µs"))}
+            """);
+    }
+
+    private static async Task<Dictionary<string, double>[]> ReadMetricsAsync(HttpClient http, string[] addresses, CancellationToken stopped)
+    {
+        // A silo may answer with what it has collected a moment ago.
+        await Task.Delay(TimeSpan.FromSeconds(1), stopped);
+        return await Task.WhenAll(addresses.Select(async address => (await http.GetStringAsync(new Uri($"{address}/metrics"), stopped))
+            .Split('\n').Select(line => line.Split(' ')).Where(words => words is [var name, _] && name != "#" && !name.Contains('{'))
+            .ToDictionary(words => words[0], words => double.Parse(words[1], CultureInfo.InvariantCulture))));
+    }
+}
