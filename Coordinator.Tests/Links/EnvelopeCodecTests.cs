@@ -37,8 +37,8 @@ public sealed class EnvelopeCodecTests
             foreach ((string path, string value) in EnvelopeSource.Describe(envelope))
                 (values.TryGetValue(path, out HashSet<string>? seen) ? seen : values[path] = []).Add(value);
         }
-        // None at all has one value only, and responses are of messages to the own storage.
-        Assert.Equal([".Message.Snapshot", ".Message.Responses.Count", ".StorageAnswer"], values.Where(field => field.Value.Count == 1)
+        // None at all has one value only, responses are of messages to the own storage, and only its sender asks whether one is provisional.
+        Assert.Equal([".Message.Snapshot", ".Message.Responses.Count", ".IsProvisional", ".StorageAnswer"], values.Where(field => field.Value.Count == 1)
             .Select(field => field.Key).Where(path => !path.EndsWith(".IsEmpty", StringComparison.Ordinal)));
     }
 
