@@ -175,6 +175,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     private static async Task<string?> AcceptAsync(TcpListener listener, X509Certificate2 own)
     {
         using TcpClient client = await listener.AcceptTcpClientAsync();
+        // The driver's second try would wait for its time-out.
+        listener.Stop();
         NetworkStream plain = client.GetStream();
         byte[] request = new byte[8];
         await plain.ReadExactlyAsync(request);

@@ -153,22 +153,24 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     /// <summary>Until every group runs whole, on so many silos, and all silos have as many peers.</summary>
-    private Task UntilApartAsync(int silos) => UntilAsync(
-        async () =>
-        {
-            if (!Running.All(silo => silo.Groups.Groups.All(group => group.AllRun)))
-                return false;
-            var placed = new List<SiloAddress>();
-            for (int group = 0; group < Count; group++)
+    private Task UntilApartAsync(int silos)
+    {
+        IReadOnlyDictionary<PeerId, SiloAddress>[] placed = [];
+        return UntilAsync(
+            async () =>
             {
-                IReadOnlyDictionary<PeerId, SiloAddress> of = await Running[0].Get<PeerDirectory>().ReadAsync(group);
-                if (of.Count != 3 || of.Values.Distinct().Count() != silos)
-                    return false;
-                placed.AddRange(of.Values);
-            }
-            return placed.CountBy(silo => silo).All(one => one.Value == 3 * Count / silos);
-        },
-        $"the groups are apart on {silos} silos");
+                placed = await Task.WhenAll(Enumerable.Range(0, Count).Select(Running[0].Get<PeerDirectory>().ReadAsync));
+                return Running.All(silo => silo.Groups.Groups.All(group => group.AllRun))
+                    && placed.All(of => of.Count == 3 && of.Values.Distinct().Count() == silos)
+                    && placed.SelectMany(of => of.Values).CountBy(silo => silo).All(one => one.Value == 3 * Count / silos);
+            },
+            () => $"the groups are apart on {silos} silos. The directory has {string.Join("; ", placed.Select(of => string.Join(' ', of)))}. "
+                + string.Join(' ', Running.Select(KnownTo)));
+    }
+
+    private static string KnownTo(TestSilo silo) =>
+        $"{silo.Groups.Address} knows of {string.Join(' ', silo.Groups.RemotePeers.ActivePeers())}, "
+        + $"and misses peers of groups [{string.Join(' ', silo.Groups.Groups.Where(group => !group.AllRun).Select(group => group.Group))}].";
 
     private Task UntilLedEvenlyAsync() => UntilAsync(
         () => Task.FromResult(Running.All(
