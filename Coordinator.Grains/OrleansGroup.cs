@@ -66,9 +66,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
         // If an earlier activation is still ending, the epoch of this one fences it off.
         var hosted = new HostedPeer(this, key, leave, move, _log);
         _hostedPeers[key.Peer] = hosted;
-        // It starts on another thread, and may have been attached before it was listed.
-        if (hosted.Runs)
-            Attach(hosted);
+        hosted.Start();
         Moved(key.Peer);
         return hosted;
     }

@@ -18,6 +18,7 @@ internal sealed class HostedPeer : IAsyncDisposable
     private readonly Action<SiloAddress> _move;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stopping = new();
+    private readonly Task<Task> _start;
     private readonly Task _beginning;
     private volatile PeerLoop? _loop;
     private long _ranSince;
@@ -34,7 +35,8 @@ internal sealed class HostedPeer : IAsyncDisposable
         Key = key;
         // Without the execution context of the call that happened to activate the grain.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _beginning = Task.Run(BeginAsync);
+        _start = new Task<Task>(BeginAsync, TaskCreationOptions.DenyChildAttach);
+        _beginning = _start.Unwrap();
     }
 
     public PeerKey Key { get; }
@@ -42,6 +44,9 @@ internal sealed class HostedPeer : IAsyncDisposable
     public PeerLoop? Loop => _loop;
 
     public bool Runs => _loop is not null;
+
+    /// <summary>Called once, when its group lists it: before that the group would miss both that it runs and that it has stopped.</summary>
+    public void Start() => _start.Start(TaskScheduler.Default);
 
     /// <summary>False: the peer does not run, or its inbox is full; the message is lost.</summary>
     public bool TryPost(Envelope envelope) => _loop?.TryPost(envelope) ?? false;
