@@ -41,7 +41,8 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
             ReadOnlySpan<byte> frame = message.Slice(FrameLimits.HeaderBytes, length);
             message = message[(FrameLimits.HeaderBytes + length)..];
             // Watchers of one key are sent the same page, one after the other: it is read once.
-            ReadOnlySpan<byte> body = BodyOf(frame, out long correlationId);
+            long correlationId = 0;
+            ReadOnlySpan<byte> body = _repeat is null ? [] : BodyOf(frame, out correlationId);
             if (before is not null && !body.IsEmpty && body.SequenceEqual(bodyBefore))
             {
                 frames.Add(_repeat!(before, correlationId));
@@ -49,7 +50,7 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
             }
             if ((Parse(frame, out before) ?? Add(before!, frames)) is { } error)
                 return error;
-            bodyBefore = _repeat is null ? [] : body;
+            bodyBefore = body;
         }
         return null;
     }
@@ -97,22 +98,22 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
         return [];
     }
 
-    private FramingError? Add(T? frame, ICollection<T> frames)
+    private FramingError? Add(T frame, ICollection<T> frames)
     {
-        if (_fragmentOf(frame!) is not { } piece)
+        if (_fragmentOf(frame) is not { } piece)
         {
-            frames.Add(frame!);
+            frames.Add(frame);
             return null;
         }
         if (_reassembler.Add(piece, out ReadOnlyMemory<byte>? completed) is { } refused)
             return refused;
         if (completed is not { } whole)
             return null;
-        if (Parse(whole.Span, out frame) is { } damaged)
+        if (Parse(whole.Span, out T? joined) is { } damaged)
             return damaged;
-        if (_fragmentOf(frame!) is not null)
+        if (_fragmentOf(joined!) is not null)
             return new FramingError(ErrorCode.InvalidRequest, "A fragment holds a fragment.");
-        frames.Add(frame!);
+        frames.Add(joined!);
         return null;
     }
 
