@@ -13,10 +13,10 @@ namespace Coordinator.Grains;
 /// <param name="wake">Has the loop make a turn; called by a timer.</param>
 internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvider time) : IDisposable
 {
-    /// <summary>By once to twice as much followers hear late of the last write of a series.</summary>
+    /// <summary>How long a message waits for the next one. The timer is not set anew for each, so it may leave after twice as long.</summary>
     internal static readonly TimeSpan HoldTime = TimeSpan.FromMilliseconds(4);
 
-    /// <summary>So often in a row the next one has come in time before one is held: who waits for a follower between his writes is rarely held up.</summary>
+    /// <summary>Messages are held only after the next one has come in time this often in a row, so that writes which stand alone are not delayed.</summary>
     internal const int SeriesMin = 8;
 
     private readonly Dictionary<PeerId, Receiver> _receivers = [];
