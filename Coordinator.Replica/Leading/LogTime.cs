@@ -69,14 +69,20 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 
     /// <summary>
     /// Of the whole own log, uncommitted entries and snapshot included (rule 10). Keep-alives carry no stamp, but say as of when
-    /// they are: after a restart of all peers that may be the latest that is known.
+    /// they are: after a restart of all peers that may be the latest that is known. Only the last entry that tells a time counts for that.
+    /// A keep-alive of a session that had ended leaves no trace in the state, so a leader that had applied it may have begun below it.
     /// </summary>
     private long HighestStampUs()
     {
         long highest = Math.Max(replica.State.LogTimeUs, replica.State.LastKeptAliveUs());
+        long lastUs = 0;
         foreach (Entry entry in replica.UnappliedEntries())
-            highest = Math.Max(highest, entry.Stamp != 0 ? entry.Stamp : KeptAliveUs(entry));
-        return highest;
+        {
+            highest = Math.Max(highest, entry.Stamp);
+            if ((entry.Stamp != 0 ? entry.Stamp : KeptAliveUs(entry)) is > 0 and var toldUs)
+                lastUs = toldUs;
+        }
+        return Math.Max(highest, lastUs);
     }
 
     private static long KeptAliveUs(Entry entry) => entry.Type == EntryType.Normal && !entry.Data.IsEmpty

@@ -38,6 +38,20 @@ public sealed class LeadersFirstStampTests
         Assert.InRange(Assert.Single(stamps), HeardUs, HeardUs + 1_000);
     }
 
+    /// <summary>A leader in between, which had applied the first and knew nothing of it then, has kept the session alive by its own clock.</summary>
+    [Fact]
+    public void It_does_not_go_on_from_a_keep_alive_that_a_later_leader_has_begun_below()
+    {
+        const long LaterLeadersUs = HeardUs / 5;
+        long[] stamps = StampsAfter(
+            0,
+            new Command { CreateSession = new CreateSession { TtlUs = 2_000_000 } },
+            new Command { KeepAlive = new KeepAlive { AsOfUs = HeardUs, SessionIds = { MachineUnderTest.FirstIndex - 1 } } },
+            new Command { KeepAlive = new KeepAlive { AsOfUs = LaterLeadersUs, SessionIds = { MachineUnderTest.FirstIndex } } });
+
+        Assert.InRange(Assert.Single(stamps), LaterLeadersUs, LaterLeadersUs + 1_000);
+    }
+
     /// <summary>What it writes when it leads, after another one has brought it these entries, of which the first is committed and stamped.</summary>
     private long[] StampsAfter(long clockUs, params Command[] commands)
     {
