@@ -36,6 +36,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerDatabase, SemaphoreSlim> _loads = new();
     private readonly SemaphoreSlim _takingPart = new(1, 1);
+    private readonly OpenCalls _calls = new();
     private readonly OrleansFounding _founding;
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource<Guid> _founded = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -180,11 +181,26 @@ public sealed class OrleansGroups : IAsyncDisposable
     {
         try
         {
-            await GrainOf(key).BeginAsync().WaitAsync(cancellationToken);
+            await UnlessStoppingAsync(GrainOf(key).BeginAsync).WaitAsync(cancellationToken);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
             OrleansLog.PeerNotBegun(_log, key.ToString(), e.Message);
+        }
+    }
+
+    /// <summary>Makes a call that may activate a grain. A silo that stops leaves that to the others.</summary>
+    internal async Task UnlessStoppingAsync(Func<Task> call)
+    {
+        _calls.Begin();
+        try
+        {
+            if (!_isStopping)
+                await call();
+        }
+        finally
+        {
+            _calls.End();
         }
     }
 
@@ -320,6 +336,8 @@ public sealed class OrleansGroups : IAsyncDisposable
         _isStopping = true;
         foreach (OrleansGroup group in Groups)
             group.PublishStopping();
+        await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()).Append(_calls.DrainAsync(OpenCalls.Patience)));
+        // Those that the last calls have activated.
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()));
     }
 

@@ -39,7 +39,7 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
     {
         if (group.Gateway.Leader()?.Status is not { } leader || _told[group.Group] == (leader.Membership, leader.FeatureLevel))
             return;
-        await grains.GetGrain<IGroupCatalogueGrain>(group.Group).TellAsync(CatalogueEntry.Of(leader)).WaitAsync(stopping);
+        await silo.UnlessStoppingAsync(() => grains.GetGrain<IGroupCatalogueGrain>(group.Group).TellAsync(CatalogueEntry.Of(leader))).WaitAsync(stopping);
         _told[group.Group] = (leader.Membership, leader.FeatureLevel);
     }
 }

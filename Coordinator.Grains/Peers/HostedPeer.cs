@@ -20,6 +20,7 @@ internal sealed class HostedPeer : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task<Task> _start;
     private readonly Task _beginning;
+    private readonly Lazy<Task> _stop;
     private volatile PeerLoop? _loop;
     private long _ranSince;
     private int _isOver;
@@ -37,6 +38,8 @@ internal sealed class HostedPeer : IAsyncDisposable
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         _start = new Task<Task>(BeginAsync, TaskCreationOptions.DenyChildAttach);
         _beginning = _start.Unwrap();
+        // Not on the grain's scheduler, which may end first.
+        _stop = new Lazy<Task>(() => Task.Run(StopAsync));
     }
 
     public PeerKey Key { get; }
@@ -85,7 +88,17 @@ internal sealed class HostedPeer : IAsyncDisposable
         _move(to);
     }
 
-    public async ValueTask DisposeAsync()
+    /// <summary>For each caller it ends when the peer has stopped.</summary>
+    public ValueTask DisposeAsync() => new(_stop.Value);
+
+    /// <summary>Orleans does not tell a grain of its end if that comes while it is activated, or if its activation fails.</summary>
+    public async Task StopAfterAsync(Task grainEnded)
+    {
+        await grainEnded.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _stop.Value.ConfigureAwait(false);
+    }
+
+    private async Task StopAsync()
     {
         await _stopping.CancelAsync();
         await _beginning;

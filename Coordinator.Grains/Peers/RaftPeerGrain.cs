@@ -40,6 +40,7 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
             key,
             why => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why)),
             to => context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to }));
+        _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
     }
 

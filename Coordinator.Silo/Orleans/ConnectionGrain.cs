@@ -87,6 +87,9 @@ internal sealed class ConnectionGrain(
     public Task CloseAsync()
     {
         _socket.CompleteInput();
+        // It was never opened: nobody else would end the wait for a message.
+        if (_running is null)
+            _socket.Abort();
         DeactivateOnIdle();
         return Task.CompletedTask;
     }

@@ -17,7 +17,9 @@ internal sealed class SiloEnding : ILifecycleParticipant<ISiloLifecycle>, IDispo
 
     // Before grains are ended: the silo waits for their open calls.
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(SiloEnding), ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ => _begun.CancelAsync());
+        nameof(SiloEnding), ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ => BeginAsync());
+
+    public Task BeginAsync() => _begun.CancelAsync();
 
     public void Dispose() => _begun.Dispose();
 }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client.Orleans;
+using Coordinator.Contracts.Orleans;
 using Coordinator.Grains.Orleans;
 using Coordinator.Silo.Access;
 using Coordinator.Silo.Http;
@@ -8,6 +9,7 @@ using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Npgsql;
+using Orleans;
 using Orleans.Hosting;
 using Orleans.Metadata;
 using Orleans.Runtime;
@@ -20,6 +22,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
 {
     private readonly NotedLog _log = new();
     private readonly NotedFailure _failure = new();
+    private readonly LateCalls _lateCalls = new();
     private IReadOnlyList<ReadOnlyMemory<byte>> _secretKeys = [];
 
     private TestSilo Silo => Running[0];
@@ -70,13 +73,20 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         Assert.Equal(told, await Silo.Grains.GetGrain<IGroupCatalogueGrain>(0).GetAsync().WaitAsync(Patience));
     }
 
-    [Fact]
-    public async Task A_silo_that_starts_is_used_and_stops_logs_nothing_above_info()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(300)]
+    public async Task A_silo_that_starts_is_used_and_stops_logs_nothing_above_info(int lastCallsLateMs)
     {
         await ReadyAsync();
         await Silo.Grains.GetGrain<IAccountGrain>("a").DepositAsync(5).WaitAsync(Patience);
         await Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "b").WaitAsync(Patience);
+        _lateCalls.Delay = TimeSpan.FromMilliseconds(lastCallsLateMs);
+        // Its answer is of no interest: it is there to be on its way.
+        Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "c").Ignore();
+        await _lateCalls.Begun.Task.WaitAsync(Patience);
         await StopAsync(Silo);
+        Assert.Equal(0, _lateCalls.AfterTheEnd);
         Assert.True(_log.AboveInfo.IsEmpty, string.Join('\n', _log.AboveInfo));
     }
 
@@ -97,8 +107,45 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     {
         silo.Services.Configure<HttpInterfaceOptions>(clients => clients.SecretKeys = _secretKeys);
         silo.Services.AddLogging(logging => logging.AddProvider(_log));
+        silo.Services.AddSingleton<IOutgoingGrainCallFilter>(services => _lateCalls.Of(services));
         // Orleans' own ends the process, which is that of the tests.
         silo.Services.AddSingleton<IFatalErrorHandler>(_failure);
+    }
+
+    /// <summary>Holds the calls of connections back, as a busy machine does.</summary>
+    private sealed class LateCalls : IOutgoingGrainCallFilter
+    {
+        private IServiceProvider? _services;
+        private ISiloStatusOracle? _silo;
+        private int _afterTheEnd;
+
+        /// <summary>Null: not yet.</summary>
+        public TimeSpan? Delay { get; set; }
+
+        public TaskCompletionSource Begun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Those that left, or had not yet, when the silo had said that it stops.</summary>
+        public int AfterTheEnd => _afterTheEnd;
+
+        public LateCalls Of(IServiceProvider services)
+        {
+            _services = services;
+            return this;
+        }
+
+        public async Task Invoke(IOutgoingGrainCallContext context)
+        {
+            if (Delay is { } delay && context.InterfaceMethod.DeclaringType == typeof(IConnectionGrain))
+            {
+                _silo ??= _services!.GetRequiredService<ISiloStatusOracle>();
+                Interlocked.Increment(ref _afterTheEnd);
+                Begun.TrySetResult();
+                await Task.Delay(delay);
+                if (_silo.CurrentStatus == global::Orleans.Runtime.SiloStatus.Active)
+                    Interlocked.Decrement(ref _afterTheEnd);
+            }
+            await context.Invoke();
+        }
     }
 
     private sealed class NotedFailure : IFatalErrorHandler

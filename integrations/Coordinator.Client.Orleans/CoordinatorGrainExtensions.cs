@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using System.Runtime.CompilerServices;
+using Coordinator.Grains.Orleans;
 using Orleans;
 
 namespace Coordinator.Client.Orleans;
@@ -9,6 +10,7 @@ public static class CoordinatorGrainExtensions
 {
     private static readonly ConditionalWeakTable<IGrainFactory, CoordinatorClient> Clients = [];
     private static readonly ConditionalWeakTable<IGrainFactory, Func<bool>> Reaches = [];
+    private static readonly ConditionalWeakTable<IGrainFactory, OpenCalls> Calls = [];
 
     /// <summary>
     /// Locks, leases, elections and configuration over grain calls. One client, with one session, for each grain factory,
@@ -28,13 +30,14 @@ public static class CoordinatorGrainExtensions
         ArgumentNullException.ThrowIfNull(options);
         CoordinatorClientOptions own = options.Validated();
         own.IsOverGrains = true;
-        own.OpenSocket = (_, _, _) => grains.ReachesOthers()
-            ? Task.FromResult(grains.OpenSocket())
-            : Task.FromException<WebSocket>(new WebSocketException("The silo stops, and has no other to connect to."));
+        own.OpenSocket = (_, _, _) => OpenSocketAsync(grains);
         return new CoordinatorClient(own);
     }
 
-    internal static WebSocket OpenSocket(this IGrainFactory grains) => new GrainSocket(grains);
+    /// <summary>Until the connections of its clients have ended, and their last calls are answered; for a few seconds at most.</summary>
+    /// <param name="isAlone">False: a connection may be another silo's, and not end. So the wait is short.</param>
+    internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
+        Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.Patience : OpenCalls.Patience / 10);
 
     /// <param name="reaches">Whether grains can still be called: not from the last silo when it stops.</param>
     internal static void SetReach(this IGrainFactory grains, Func<bool> reaches) => Reaches.AddOrUpdate(grains, reaches);
@@ -54,5 +57,15 @@ public static class CoordinatorGrainExtensions
         // Where nobody is reached it gives up by itself, and there is nothing to wait for.
         if (grains.ReachesOthers())
             await ending.ConfigureAwait(false);
+    }
+
+    private static Task<WebSocket> OpenSocketAsync(IGrainFactory grains)
+    {
+        // Counted first: a silo that begins to stop now waits for it.
+        GrainSocket socket = new(grains, Calls.GetOrCreateValue(grains));
+        if (grains.ReachesOthers())
+            return Task.FromResult<WebSocket>(socket);
+        socket.Dispose();
+        return Task.FromException<WebSocket>(new WebSocketException("The silo stops, and has no other to connect to."));
     }
 }

@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts.Orleans;
+using Coordinator.Grains.Orleans;
 using Orleans;
 
 namespace Coordinator.Client.Orleans;
@@ -8,16 +9,28 @@ namespace Coordinator.Client.Orleans;
 /// The client's end of a connection that goes over grain calls; for the client it is a WebSocket. Invariant: a call that
 /// failed ends it, since nobody can tell whether its message has arrived.
 /// </summary>
-internal sealed class GrainSocket(IGrainFactory grains) : WebSocket
+internal sealed class GrainSocket : WebSocket
 {
-    private readonly IConnectionGrain _grain = grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
+    private readonly IGrainFactory _grains;
+    private readonly OpenCalls _calls;
+    private readonly IConnectionGrain _grain;
     private readonly CancellationTokenSource _aborted = new();
     private long _sent;
     private long _received;
+    private int _hasEnded;
     private WebSocketState _state = WebSocketState.Open;
 
+    /// <param name="calls">Counts the connection until it has ended, and each of its calls.</param>
+    public GrainSocket(IGrainFactory grains, OpenCalls calls)
+    {
+        _grains = grains;
+        _calls = calls;
+        _grain = grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
+        calls.Begin();
+    }
+
     /// <summary>A call to a grain that has ended would make it active once more.</summary>
-    private bool MayBeOpen => _state != WebSocketState.CloseReceived && grains.ReachesOthers();
+    private bool MayBeOpen => _state != WebSocketState.CloseReceived && _grains.ReachesOthers();
 
     public override WebSocketCloseStatus? CloseStatus =>
         _state == WebSocketState.CloseReceived ? WebSocketCloseStatus.EndpointUnavailable : null;
@@ -35,6 +48,7 @@ internal sealed class GrainSocket(IGrainFactory grains) : WebSocket
         bool mayBeOpen = MayBeOpen;
         _state = WebSocketState.Aborted;
         _ = _aborted.CancelAsync();
+        End();
         try
         {
             if (mayBeOpen)
@@ -68,7 +82,7 @@ internal sealed class GrainSocket(IGrainFactory grains) : WebSocket
 
     public override async Task SendAsync(
         ArraySegment<byte> buffer, WebSocketMessageType messageType, bool endOfMessage, CancellationToken cancellationToken) =>
-        await _grain.SendAsync(_sent++, [.. buffer]).WaitAsync(cancellationToken).ConfigureAwait(false);
+        await SendCountedAsync([.. buffer]).WaitAsync(cancellationToken).ConfigureAwait(false);
 
     public override async Task<WebSocketReceiveResult> ReceiveAsync(
         ArraySegment<byte> buffer, CancellationToken cancellationToken)
@@ -76,17 +90,58 @@ internal sealed class GrainSocket(IGrainFactory grains) : WebSocket
         while (true)
         {
             _aborted.Token.ThrowIfCancellationRequested();
-            byte[]? message = await _grain.ReceiveAsync(_received).WaitAsync(cancellationToken).ConfigureAwait(false);
+            byte[]? message = await ReceiveCountedAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
             if (message is null)
                 continue;
             _received++;
             if (message.Length == 0)
             {
                 _state = WebSocketState.CloseReceived;
+                End();
                 return new WebSocketReceiveResult(0, WebSocketMessageType.Close, endOfMessage: true);
             }
             message.CopyTo(buffer.AsSpan());
             return new WebSocketReceiveResult(message.Length, WebSocketMessageType.Binary, endOfMessage: true);
         }
+    }
+
+    private async Task SendCountedAsync(byte[] message)
+    {
+        _calls.Begin();
+        try
+        {
+            ThrowIfEnded();
+            await _grain.SendAsync(_sent++, message).ConfigureAwait(false);
+        }
+        finally
+        {
+            _calls.End();
+        }
+    }
+
+    private async Task<byte[]?> ReceiveCountedAsync()
+    {
+        _calls.Begin();
+        try
+        {
+            ThrowIfEnded();
+            return await _grain.ReceiveAsync(_received).ConfigureAwait(false);
+        }
+        finally
+        {
+            _calls.End();
+        }
+    }
+
+    private void ThrowIfEnded()
+    {
+        if (Volatile.Read(ref _hasEnded) != 0)
+            throw new WebSocketException(WebSocketError.ConnectionClosedPrematurely);
+    }
+
+    private void End()
+    {
+        if (Interlocked.Exchange(ref _hasEnded, 1) == 0)
+            _calls.End();
     }
 }
