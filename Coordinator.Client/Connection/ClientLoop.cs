@@ -219,7 +219,9 @@ internal sealed class ClientLoop
         {
             case LoopInputKind.Submit:
                 _calls.Add(input.Call!);
-                _machine.Submit(input.Call!.Operation, input.Call, now);
+                if (input.Call!.IsFinishing)
+                    _options.Platform?.Finishing(this);
+                _machine.Submit(input.Call.Operation, input.Call, now);
                 if (input.Call.IsCancelled)
                     _machine.Cancel(input.Call.Operation, now);
                 break;
@@ -254,6 +256,8 @@ internal sealed class ClientLoop
                 _machine.Forget(input.Monitor!.Subject, now);
                 break;
             case LoopInputKind.Shutdown:
+                // Here and not by the caller: a platform that came to rest in between would end a wait that has not begun.
+                _options.Platform?.Finishing(this);
                 _machine.Shutdown(now);
                 break;
             case LoopInputKind.StopWaiting:

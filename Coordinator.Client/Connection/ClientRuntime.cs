@@ -111,20 +111,15 @@ internal sealed class ClientRuntime : IAsyncDisposable
     /// <summary>The loop tidies up after itself; this waits for it.</summary>
     public ValueTask DisposeAsync()
     {
-        _platform?.Finishing(Loop);
         Loop.Post(new LoopInput(LoopInputKind.Shutdown));
         return new ValueTask(Loop.Ended);
     }
 
-    private Task<Completion> FinishAsync(Operation release)
-    {
-        _platform?.Finishing(Loop);
-        return SubmitAsync(release, CancellationToken.None);
-    }
+    private Task<Completion> FinishAsync(Operation release) => SubmitAsync(release, CancellationToken.None, isFinishing: true);
 
-    private async Task<Completion> SubmitAsync(Operation operation, CancellationToken cancellationToken)
+    private async Task<Completion> SubmitAsync(Operation operation, CancellationToken cancellationToken, bool isFinishing = false)
     {
-        PendingCall call = new(operation);
+        PendingCall call = new(operation) { IsFinishing = isFinishing };
         Loop.Post(new LoopInput(LoopInputKind.Submit, call));
         using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
         return await call.Task.ConfigureAwait(false);

@@ -28,7 +28,7 @@ internal interface IClientPlatform
     void Ended(ClientLoop loop);
 
     /// <summary>
-    /// The client is about to give something back, or to end. Should it still wait when all of it is at rest, then for nothing
+    /// The client has begun to give something back, or to end. Should it still wait when all of it is at rest, then for nothing
     /// but time, and <see cref="ClientLoop.StopWaiting"/> ends that: at the end of a test nobody advances it any more.
     /// </summary>
     void Finishing(ClientLoop loop);

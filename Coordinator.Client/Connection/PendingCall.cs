@@ -21,6 +21,9 @@ internal class PendingCall(Operation operation)
         set => Volatile.Write(ref _passedOnTo, value);
     }
 
+    /// <summary>It gives something back: see <see cref="IClientPlatform.Finishing"/>.</summary>
+    public bool IsFinishing { get; init; }
+
     /// <summary>Perhaps before it was even submitted.</summary>
     public bool IsCancelled
     {
