@@ -1,0 +1,67 @@
+using System.Reflection;
+using Xunit.Abstractions;
+using Xunit.Sdk;
+
+[assembly: TestFramework("Coordinator.Tests.OrderedTestFramework", "Coordinator.Tests")]
+
+namespace Coordinator.Tests;
+
+/// <summary>
+/// xunit, with collections that begin strictly in <see cref="TestOrder"/>. Its own runner lets all of them race for a place, and a long one that
+/// loses the race runs on alone in the end.
+/// </summary>
+public sealed class OrderedTestFramework : XunitTestFramework
+{
+    /// <summary>
+    /// Tests that compute or block keep one each, and the pool adds no more than two a second: servers and clients of the tests beside them
+    /// would stand still for that long.
+    /// </summary>
+    private const int ThreadsPerCore = 12;
+
+    public OrderedTestFramework(IMessageSink diagnostics)
+        : base(diagnostics)
+    {
+        ThreadPool.GetMinThreads(out _, out int completionPorts);
+        ThreadPool.SetMinThreads(ThreadsPerCore * Environment.ProcessorCount, completionPorts);
+    }
+
+    protected override ITestFrameworkExecutor CreateExecutor(AssemblyName assemblyName) =>
+        new Executor(assemblyName, SourceInformationProvider, DiagnosticMessageSink);
+
+    private sealed class Executor(AssemblyName name, ISourceInformationProvider sources, IMessageSink diagnostics)
+        : XunitTestFrameworkExecutor(name, sources, diagnostics)
+    {
+        protected override async void RunTestCases(IEnumerable<IXunitTestCase> testCases, IMessageSink executionMessageSink, ITestFrameworkExecutionOptions executionOptions)
+        {
+            using Runner runner = new(TestAssembly, testCases, DiagnosticMessageSink, executionMessageSink, executionOptions);
+            await runner.RunAsync();
+        }
+    }
+
+    private sealed class Runner(
+        ITestAssembly assembly, IEnumerable<IXunitTestCase> cases, IMessageSink diagnostics, IMessageSink messages, ITestFrameworkExecutionOptions options)
+        : XunitTestAssemblyRunner(assembly, cases, diagnostics, messages, options)
+    {
+        protected override async Task<RunSummary> RunTestCollectionsAsync(IMessageBus messageBus, CancellationTokenSource cancellationTokenSource)
+        {
+            RunSummary all = new();
+            foreach (var collections in OrderTestCollections().GroupBy(collection => RunsAlone(collection.Item1)).OrderBy(kind => kind.Key))
+            {
+                bool isAlone = collections.Key || ExecutionOptions.DisableParallelizationOrDefault();
+                await Parallel.ForEachAsync(
+                    collections, new ParallelOptions { MaxDegreeOfParallelism = isAlone ? 1 : ExecutionOptions.MaxParallelThreadsOrDefault() },
+                    async (collection, _) =>
+                    {
+                        RunSummary one = await RunTestCollectionAsync(messageBus, collection.Item1, collection.Item2, cancellationTokenSource);
+                        lock (all)
+                            all.Aggregate(one);
+                    });
+            }
+            return all;
+        }
+
+        private static bool RunsAlone(ITestCollection collection) =>
+            collection.CollectionDefinition?.GetCustomAttributes(typeof(CollectionDefinitionAttribute))
+                .Any(definition => definition.GetNamedArgument<bool>(nameof(CollectionDefinitionAttribute.DisableParallelization))) ?? false;
+    }
+}
