@@ -37,7 +37,9 @@ internal sealed class BareLog : IAsyncDisposable
         try
         {
             var blank = new ArrayBufferWriter<byte>();
-            CoordinationState.CreateBlank(Guid.Empty, Key.Group, index: 0, FirstTerm).WriteSnapshot(blank);
+            // At this program's feature level, which decides how entries are stored.
+            GroupMembership nobody = CoordinationState.CreateBlank(Guid.Empty, Key.Group).Membership;
+            CoordinationState.Create(StateSettings.Default, nobody, index: 0, FirstTerm).WriteSnapshot(blank);
             NewPeer peer = new(Key, Guid.NewGuid(), new HardState(FirstTerm, PeerId.None, 0), 0, FirstTerm, blank.WrittenMemory);
             await database.BootstrapAsync(Guid.NewGuid(), groups: 1, [peer], cancellationToken);
             return await database.ActivateAsync(Key, "benchmark", cancellationToken) is ActivationResult.Activated activated

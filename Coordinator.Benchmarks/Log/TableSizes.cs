@@ -13,7 +13,9 @@ internal sealed record TableSizes(long Bytes, long KeptBytes)
              WHERE c.relnamespace = 'coordinator'::regnamespace AND c.relkind = 'r')::bigint,
             p.snapshot_bytes + (
                 SELECT coalesce(sum(pg_column_size(l)), 0) FROM coordinator.log l
-                WHERE l.group_id = p.group_id AND l.peer_id = p.peer_id AND l.index > p.snapshot_index)::bigint
+                WHERE l.group_id = p.group_id AND l.peer_id = p.peer_id AND l.index > p.snapshot_index)::bigint + (
+                SELECT coalesce(sum(pg_column_size(b)), 0) FROM coordinator.log_batch b
+                WHERE b.group_id = p.group_id AND b.peer_id = p.peer_id AND b.last_index > p.snapshot_index)::bigint
         FROM coordinator.peer p
         """;
 

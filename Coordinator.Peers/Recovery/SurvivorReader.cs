@@ -68,7 +68,7 @@ public static class SurvivorReader
             string? damage;
             try
             {
-                Survivor survivor = await ReadPeerAsync(source, cluster.ClusterId, connection, peer.Key);
+                Survivor survivor = await ReadPeerAsync(source, cluster.ClusterId, connection, peer.Key, cancellationToken);
                 damage = survivor.Damage;
                 survivors.Add(survivor);
             }
@@ -79,10 +79,7 @@ public static class SurvivorReader
             if (damage is null)
                 continue;
             damaged.Add(new DamagedPeer(source, peer.Key, damage));
-            // An error of the server has ended the transaction, and the driver gives up the connection for one of this kind.
-            await connection.CloseAsync();
-            await connection.OpenAsync(cancellationToken);
-            await BeginAsync(connection, cancellationToken);
+            await BeginAgainAsync(connection, cancellationToken);
         }
         return new SurvivingDatabase(source, cluster.ClusterId, survivors, damaged) { Groups = cluster.Groups };
     }
@@ -103,34 +100,61 @@ public static class SurvivorReader
         await begin.ExecuteNonQueryAsync(cancellationToken);
     }
 
+    /// <summary>An error of the server has ended the transaction, and the driver gives up the connection for one of this kind.</summary>
+    private static async Task BeginAgainAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        await connection.CloseAsync();
+        await connection.OpenAsync(cancellationToken);
+        await BeginAsync(connection, cancellationToken);
+    }
+
     /// <summary>
     /// What the snapshot holds is not taken from the log as well: it is only kept for slow followers. Of a damaged log there is
     /// what comes before the damage. Wherever that is, a silo would not start the peer: so it is no voter here either.
     /// </summary>
-    private static async Task<Survivor> ReadPeerAsync(string source, Guid clusterId, NpgsqlConnection connection, PeerKey key)
+    private static async Task<Survivor> ReadPeerAsync(
+        string source, Guid clusterId, NpgsqlConnection connection, PeerKey key, CancellationToken cancellationToken)
     {
         // Of the same moment as the list of peers.
         PeerRow row = (await PeerRow.ReadAsync(connection, key))!;
         ReadOnlyMemory<byte> snapshot = await SnapshotChunks.ReadAsync(connection, key, row.Snapshot);
-        List<Entry> entries = [];
-        string? damage = null;
+        List<Entry> single = [], batched = [], entries = [];
+        // Each table as far as it goes: damage in one takes nothing of the other that comes before it.
+        string? damage = await TryAsync(() => LogReader.ReadSingleAsync(connection, key, row.Snapshot.Index, single));
+        string? batchDamage = await TryAsync(() => LogReader.ReadBatchedAsync(connection, key, row.Snapshot.Index, batched));
+        damage ??= batchDamage;
         try
         {
-            await PeerLoader.ReadLogAsync(connection, row, after: row.Snapshot.Index, entries);
-            await PeerLoader.ReadLogAsync(connection, row);
+            LogReader.Merge(row, single, batched, entries);
         }
-        catch (Exception e) when ((damage = DescribeDamage(e)) is not null)
+        catch (CorruptRowException e)
         {
+            damage ??= e.Row;
             // The first may be missing, and there may be some that the row doesn't know.
             if (entries.Count > 0 && entries[0].Index != row.Snapshot.Index + 1)
                 entries.Clear();
             entries.RemoveAll(entry => entry.Index > row.LastIndex);
         }
+        damage ??= await TryAsync(() => PeerLoader.ReadLogAsync(connection, row));
         return new Survivor(source, clusterId, new LoadedPeer(
             key, row.StorageId, row.Epoch, row.WriteSeq, row.HardState, new StoredSnapshot(row.Snapshot, snapshot), entries))
         {
             Damage = damage,
         };
+
+        async Task<string?> TryAsync(Func<Task> read)
+        {
+            try
+            {
+                await read();
+                return null;
+            }
+            catch (Exception e) when (DescribeDamage(e) is { } found)
+            {
+                await BeginAgainAsync(connection, cancellationToken);
+                return found;
+            }
+        }
     }
 
     /// <summary>Nobody waits for a better moment here: what can't be read is given up.</summary>

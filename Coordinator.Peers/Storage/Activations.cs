@@ -9,19 +9,12 @@ namespace Coordinator.Grains.Storage;
 /// Takes peers over and back (rules 2 and 4). Invariant: state is loaded only after the epoch that it is loaded for has
 /// committed.
 /// </summary>
-internal sealed class Activations(DatabaseConnections connections, ILogger log)
+internal sealed class Activations(DatabaseConnections connections, ConfirmedSteps schema, ILogger log)
 {
     private const int ReactivationTriesMax = 3;
 
     /// <summary>An error that may pass is taken for damage when it has been the answer for so long.</summary>
     private static readonly TimeSpan DamagedAfter = TimeSpan.FromSeconds(15);
-
-    /// <summary>Of a peer's row: its snapshot, and its log as it is there. What a value is long is known without reading it.</summary>
-    private const string BytesToLoad =
-        """
-        snapshot_bytes + (
-            SELECT coalesce(sum(octet_length(data)), 0)::bigint FROM coordinator.log WHERE group_id = $1 AND peer_id = $2)
-        """;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<PeerKey, InDoubt> _inDoubt = [];
@@ -64,6 +57,7 @@ internal sealed class Activations(DatabaseConnections connections, ILogger log)
             if (result is ActivationResult.Activated { Peer: var peer })
             {
                 StorageLog.Activated(log, key, peer.Epoch, owner, peer.HardState.Term.Value, peer.Entries.Count);
+                await schema.TakeAsync(peer).WaitAsync(cancellationToken);
             }
             else
             {
@@ -85,8 +79,7 @@ internal sealed class Activations(DatabaseConnections connections, ILogger log)
         try
         {
             Takeover taken = await connections.UseAsync(takeOver, cancellationToken);
-            ActivationResult result = taken.Refusal ?? await connections.UseAsync(
-                connection => PeerLoader.LoadAsync(connection, key, taken.Epoch), cancellationToken, taken.Bytes);
+            ActivationResult result = taken.Refusal ?? await LoadAsync(key, taken, cancellationToken);
             lock (_gate)
             {
                 _unreadableSince.Remove(key);
@@ -102,6 +95,13 @@ internal sealed class Activations(DatabaseConnections connections, ILogger log)
         {
             return new ActivationResult.Corrupt(damage);
         }
+    }
+
+    private async Task<ActivationResult> LoadAsync(PeerKey key, Takeover taken, CancellationToken cancellationToken)
+    {
+        long logBytes = await connections.UseAsync(LogTables.ReadBytesMaxAsync, cancellationToken);
+        return await connections.UseAsync(
+            connection => PeerLoader.LoadAsync(connection, key, taken.Epoch), cancellationToken, taken.SnapshotBytes + logBytes);
     }
 
     private string? DescribeIfItLasts(PeerKey key, Exception problem)
@@ -126,10 +126,10 @@ internal sealed class Activations(DatabaseConnections connections, ILogger log)
     private static async Task<Takeover> TakeOverAsync(NpgsqlConnection connection, PeerKey key, string owner)
     {
         await using var command = new NpgsqlCommand(
-            $"""
+            """
             UPDATE coordinator.peer SET epoch = epoch + 1, owner = $3, activation = $4
             WHERE group_id = $1 AND peer_id = $2
-            RETURNING epoch, {BytesToLoad}
+            RETURNING epoch, snapshot_bytes
             """,
             connection);
         var activation = Guid.NewGuid();
@@ -164,12 +164,12 @@ internal sealed class Activations(DatabaseConnections connections, ILogger log)
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, Attempt attempt)
     {
         await using var command = new NpgsqlCommand(
-            $"""
+            """
             UPDATE coordinator.peer SET epoch = epoch + 1, owner = $5, activation = $6
             WHERE group_id = $1 AND peer_id = $2
               AND (epoch = $3 AND activation = coalesce($8, activation) OR activation = ANY ($7))
               AND epoch >= $3 AND write_seq >= $4
-            RETURNING epoch, {BytesToLoad}
+            RETURNING epoch, snapshot_bytes
             """,
             connection);
         command.Add(key.Group).Add(key.Peer.Value).Add(epoch).Add(acknowledgedWriteSeq).Add(owner)
@@ -229,8 +229,7 @@ internal sealed class Activations(DatabaseConnections connections, ILogger log)
     }
 
     /// <param name="Activation">As the row names it from now on.</param>
-    /// <param name="Bytes">What there is to load.</param>
-    private sealed record Takeover(long Epoch, Guid Activation, long Bytes, ActivationResult? Refusal = null)
+    private sealed record Takeover(long Epoch, Guid Activation, long SnapshotBytes, ActivationResult? Refusal = null)
     {
         public static Takeover Refused(ActivationResult refusal) => new(0, default, 0, refusal);
     }

@@ -9,14 +9,15 @@ namespace Coordinator.Grains.Storage;
 /// what was seen of other peers' storage. It costs the server a third of <see cref="WriteStatement"/>'s general one, under the same fence (rule 3). Invariant: a peer's row and log
 /// change together or not at all, and only on a row that matches.
 /// </summary>
-internal sealed class AppendCommands(NpgsqlConnection connection) : IAsyncDisposable
+/// <param name="hasBatches">The entries go into rows of <see cref="LogBatch"/>; else each into one of its own.</param>
+internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatches) : IAsyncDisposable
 {
     /// <summary>For more peers at once the general statement, which serves all of them in one go, is as cheap.</summary>
     public const int PeersMax = 3;
 
     // A row that somebody else has locked is passed over, never waited for. Nothing is stored past the last index, and what
     // follows it is above the commit index.
-    private const string Sql =
+    private const string Fence =
         """
         /* write */ WITH locked AS MATERIALIZED (
             SELECT p.peer_id FROM coordinator.peer p WHERE p.group_id = $1 AND p.peer_id = $2 FOR UPDATE SKIP LOCKED
@@ -24,19 +25,36 @@ internal sealed class AppendCommands(NpgsqlConnection connection) : IAsyncDispos
         updated AS (
             UPDATE coordinator.peer SET
                 write_seq = $4, term = $5, vote = $6, commit_index = $7, checksum = $8, last_index = $9, log_checksum = $10,
-                sightings = coalesce($17, sightings)
+                sightings = coalesce($11, sightings)
             WHERE group_id = $1 AND peer_id = (SELECT l.peer_id FROM locked l)
               AND epoch = $3 AND write_seq = $4 - 1
               AND (term < $5 OR term = $5 AND (vote = 0 OR vote = $6))
               AND commit_index <= $7 AND $7 <= $9
-              AND last_index = $9 - cardinality($11)
+              AND last_index = $9 - $12
             RETURNING group_id, peer_id
         ),
+        """;
+
+    private const string AppendEntries =
+        """
         appended AS (
             INSERT INTO coordinator.log (group_id, peer_id, index, term, type, stamp, data, checksum)
             SELECT u.group_id, u.peer_id, e.index, e.term, e.type, e.stamp, e.data, e.checksum
-            FROM updated u, unnest($11, $12, $13, $14, $15, $16) AS e (index, term, type, stamp, data, checksum)
+            FROM updated u, unnest($13, $14, $15, $16, $17, $18) AS e (index, term, type, stamp, data, checksum)
         )
+        """;
+
+    private const string AppendBatches =
+        """
+        appended AS (
+            INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, data)
+            SELECT u.group_id, u.peer_id, b.first_index, b.last_index, b.data
+            FROM updated u, unnest($13, $14, $15) AS b (first_index, last_index, data)
+        )
+        """;
+
+    private const string Outcome =
+        """
         SELECT CASE
             WHEN EXISTS (SELECT FROM updated) THEN 'committed'
             WHEN EXISTS (SELECT FROM locked) THEN 'fenced'
@@ -45,7 +63,7 @@ internal sealed class AppendCommands(NpgsqlConnection connection) : IAsyncDispos
         """;
 
     // One for each number of peers.
-    private readonly NpgsqlBatch[] _batches = [.. Enumerable.Range(0, PeersMax + 1).Select(peers => NewBatch(connection, peers))];
+    private readonly NpgsqlBatch[] _batches = [.. Enumerable.Range(0, PeersMax + 1).Select(peers => NewBatch(connection, hasBatches, peers))];
 
     public async Task PrepareAsync()
     {
@@ -75,24 +93,26 @@ internal sealed class AppendCommands(NpgsqlConnection connection) : IAsyncDispos
             await batch.DisposeAsync();
     }
 
-    private static NpgsqlBatch NewBatch(NpgsqlConnection connection, int peers)
+    private static NpgsqlBatch NewBatch(NpgsqlConnection connection, bool hasBatches, int peers)
     {
         var batch = new NpgsqlBatch(connection);
         for (int i = 0; i < peers; i++)
         {
-            var command = new NpgsqlBatchCommand(Sql);
+            var command = new NpgsqlBatchCommand($"{Fence}\n{(hasBatches ? AppendBatches : AppendEntries)}\n{Outcome}");
             command.Parameters
-                .With(0).With(0L).With(0L).With(0L).With(0L).With(0L).With(0L).With(0).With(0L).With(0)
-                .With<long[]>([]).With<long[]>([]).With<short[]>([]).With<long[]>([]).With<ReadOnlyMemory<byte>[]>([]).With<int[]>([])
-                .With<byte[]?>(null);
+                .With(0).With(0L).With(0L).With(0L).With(0L).With(0L).With(0L).With(0).With(0L).With(0).With<byte[]?>(null).With(0)
+                .With<long[]>([]).With<long[]>([]);
+            if (hasBatches)
+                command.Parameters.With<byte[][]>([]);
+            else
+                command.Parameters.With<short[]>([]).With<long[]>([]).With<ReadOnlyMemory<byte>[]>([]).With<int[]>([]);
             batch.BatchCommands.Add(command);
         }
         return batch;
     }
 
-    private static void Bind(NpgsqlParameterCollection parameters, PeerWrite write, long lastIndex)
+    private void Bind(NpgsqlParameterCollection parameters, PeerWrite write, long lastIndex)
     {
-        IReadOnlyList<Entry> entries = write.Entries;
         Set(parameters, 0, write.Key.Group);
         Set(parameters, 1, write.Key.Peer.Value);
         Set(parameters, 2, write.Epoch);
@@ -103,23 +123,39 @@ internal sealed class AppendCommands(NpgsqlConnection connection) : IAsyncDispos
         Set(parameters, 7, RowChecksums.State(write.Key, write.WriteSeq, write.HardState));
         Set(parameters, 8, lastIndex);
         Set(parameters, 9, RowChecksums.Log(write.Key, lastIndex));
-        Set(parameters, 10, Column(entries, entry => entry.Index));
-        Set(parameters, 11, Column(entries, entry => entry.Term.Value));
-        Set(parameters, 12, Column(entries, entry => (short)entry.Type));
-        Set(parameters, 13, Column(entries, entry => entry.Stamp));
-        Set(parameters, 14, Column(entries, entry => entry.Data));
-        Set(parameters, 15, Column(entries, entry => RowChecksums.Entry(write.Key, entry)));
-        Set(parameters, 16, write.Sightings is { } sightings ? SightingsCodec.Encode(write.Key, sightings) : null);
+        Set(parameters, 10, write.Sightings is { } sightings ? SightingsCodec.Encode(write.Key, sightings) : null);
+        Set(parameters, 11, write.Entries.Count);
+        if (hasBatches)
+            BindBatches(parameters, LogBatch.Pack(write));
+        else
+            BindEntries(parameters, write.Key, write.Entries);
+    }
+
+    private static void BindBatches(NpgsqlParameterCollection parameters, List<LogBatch> batches)
+    {
+        Set(parameters, 12, Column(batches, batch => batch.FirstIndex));
+        Set(parameters, 13, Column(batches, batch => batch.LastIndex));
+        Set(parameters, 14, Column(batches, batch => batch.Bytes));
+    }
+
+    private static void BindEntries(NpgsqlParameterCollection parameters, PeerKey key, IReadOnlyList<Entry> entries)
+    {
+        Set(parameters, 12, Column(entries, entry => entry.Index));
+        Set(parameters, 13, Column(entries, entry => entry.Term.Value));
+        Set(parameters, 14, Column(entries, entry => (short)entry.Type));
+        Set(parameters, 15, Column(entries, entry => entry.Stamp));
+        Set(parameters, 16, Column(entries, entry => entry.Data));
+        Set(parameters, 17, Column(entries, entry => RowChecksums.Entry(key, entry)));
     }
 
     private static void Set<T>(NpgsqlParameterCollection parameters, int at, T value) =>
         ((NpgsqlParameter<T>)parameters[at]).TypedValue = value;
 
-    private static T[] Column<T>(IReadOnlyList<Entry> entries, Func<Entry, T> field)
+    private static T[] Column<TRow, T>(IReadOnlyList<TRow> rows, Func<TRow, T> field)
     {
-        var column = new T[entries.Count];
+        var column = new T[rows.Count];
         for (int i = 0; i < column.Length; i++)
-            column[i] = field(entries[i]);
+            column[i] = field(rows[i]);
         return column;
     }
 }

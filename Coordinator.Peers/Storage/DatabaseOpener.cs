@@ -8,13 +8,15 @@ namespace Coordinator.Grains.Storage;
 /// </summary>
 internal static class DatabaseOpener
 {
-    public static async Task MigrateAsync(
+    /// <returns>The version of the schema.</returns>
+    public static async Task<int> MigrateAsync(
         DatabaseConnections connections, PeerDatabaseOptions options, ILogger log, CancellationToken cancellationToken)
     {
+        int version = 0;
         Task<bool> OpenAsync() => connections.UseAsync(
             async connection =>
             {
-                (int found, int version) = await Migrator.MigrateAsync(connection, SchemaMigrations.Steps);
+                (int found, version) = await Migrator.MigrateAsync(connection, SchemaMigrations.Steps);
                 StorageLog.Opened(log, connection.Database, connection.Host!, version, found);
                 return true;
             },
@@ -23,6 +25,7 @@ internal static class DatabaseOpener
         {
             // The pause before the next try is the connections' own.
             await WaitAsync(OpenAsync, options.OpenTimeout, TimeSpan.Zero, connections.Time, log, cancellationToken);
+            return version;
         }
         catch (PostgresException e) when (!IsDelay(e))
         {

@@ -16,9 +16,16 @@ internal sealed class LastStoredEntries
         if (write is not { Snapshot: null, ReplaceLog: false, CompactThrough: 0 } || Before(write) is not { } tail)
             return null;
         return write.Entries.Count == 0 ? tail.LastIndex
-            : write.Entries[0].Index == tail.LastIndex + 1 ? write.Entries[^1].Index
+            : Appends(write) ? write.Entries[^1].Index
             : null;
     }
+
+    /// <summary>Whether the write before this one was seen here.</summary>
+    public bool Knows(PeerWrite write) => Before(write) is not null;
+
+    /// <summary>Whether its entries are known to follow the stored log, and to replace none.</summary>
+    public bool Appends(PeerWrite write) =>
+        write is { ReplaceLog: false, Entries: [var first, ..] } && first.Index == Before(write)?.LastIndex + 1;
 
     /// <summary>Up to this index the peer's log has no entry before <paramref name="write"/>; 0: not known.</summary>
     public long DroppedBefore(PeerWrite write) => Before(write)?.DroppedThrough ?? 0;

@@ -13,15 +13,18 @@ internal static class Migrator
     private const long AdvisoryLock = 0x436f_6f72_6469_6e61;
 
     /// <param name="steps">All that there are.</param>
+    /// <param name="level">Of a peer that was loaded from here. No step of a higher one is looked at.</param>
     /// <returns>The version that was found, and the one that the database has now.</returns>
     /// <exception cref="SchemaTooNewException">A newer program wrote it.</exception>
-    public static async Task<(int Found, int Now)> MigrateAsync(NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps)
+    /// <exception cref="InvalidDataException">The level of another peer can't be read.</exception>
+    public static async Task<(int Found, int Now)> MigrateAsync(
+        NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps, int level = FeatureLevels.First)
     {
         int found = await ReadVersionAsync(connection, steps.Count);
         int version = found;
-        while (version < steps.Count && (found == 0 || await IsConfirmedAsync(connection, steps[version])))
+        while (version < steps.Count && steps[version].Level <= level && await IsConfirmedAsync(connection, steps[version]))
         {
-            version = await StepAsync(connection, steps);
+            version = await StepAsync(connection, steps, version);
         }
 
         return (found, version);
@@ -54,14 +57,14 @@ internal static class Migrator
         return lowest ?? FeatureLevels.First;
     }
 
-    private static async Task<int> StepAsync(NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps)
+    private static async Task<int> StepAsync(NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps, int from)
     {
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
         await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})");
 
-        // Read again behind the lock: another starter may have taken this step meanwhile.
+        // Read again behind the lock: another starter may have taken this step meanwhile, and the next may not be confirmed.
         int version = await ReadVersionAsync(connection, steps.Count);
-        if (version < steps.Count)
+        if (version == from)
         {
             if (version == 0)
             {

@@ -18,11 +18,11 @@ public sealed class PeerDatabase : IAsyncDisposable
     private readonly EpochReader _epochs;
     private readonly HealthMonitor _monitor;
 
-    private PeerDatabase(DatabaseConnections connections, PeerDatabaseOptions options, ILogger log)
+    private PeerDatabase(DatabaseConnections connections, PeerDatabaseOptions options, int schemaVersion, ILogger log)
     {
         _connections = connections;
         _log = log;
-        _activations = new Activations(connections, log);
+        _activations = new Activations(connections, new ConfirmedSteps(connections, schemaVersion, log), log);
         _writer = new SharedWriter(connections, options, log);
         _epochs = new EpochReader(connections, log);
         _monitor = new HealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
@@ -47,8 +47,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         var connections = new DatabaseConnections(options, time);
         try
         {
-            await DatabaseOpener.MigrateAsync(connections, options, log, cancellationToken);
-            return new PeerDatabase(connections, options, log);
+            int schemaVersion = await DatabaseOpener.MigrateAsync(connections, options, log, cancellationToken);
+            return new PeerDatabase(connections, options, schemaVersion, log);
         }
         catch
         {

@@ -50,67 +50,10 @@ internal static class PeerLoader
     /// <exception cref="CorruptRowException">A row is damaged or missing.</exception>
     public static async Task<IReadOnlyList<Entry>> ReadLogAsync(NpgsqlConnection connection, PeerRow row)
     {
-        var entries = new List<Entry>();
-        await ReadLogAsync(connection, row, after: 0, entries);
+        List<Entry> single = [], batched = [], entries = [];
+        await LogReader.ReadSingleAsync(connection, row.Key, after: 0, single);
+        await LogReader.ReadBatchedAsync(connection, row.Key, after: 0, batched);
+        LogReader.Merge(row, single, batched, entries);
         return entries;
     }
-
-    /// <param name="after">Entries up to this index are left out.</param>
-    /// <param name="entries">Takes those that are read. If it throws, they are as they were written up to the damage.</param>
-    /// <exception cref="CorruptRowException">A row is damaged or missing.</exception>
-    public static async Task ReadLogAsync(NpgsqlConnection connection, PeerRow row, long after, List<Entry> entries)
-    {
-        await using var command = new NpgsqlCommand(
-            """
-            SELECT index, term, type, stamp, data, checksum FROM coordinator.log
-            WHERE group_id = $1 AND peer_id = $2 AND index > $3 ORDER BY index
-            """,
-            connection);
-        command.Add(row.Key.Group).Add(row.Key.Peer.Value).Add(after);
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
-        while (await reader.ReadAsync())
-        {
-            var entry = new Entry(
-                new Term(reader.GetInt64(1)), reader.GetInt64(0), (EntryType)reader.GetInt16(2),
-                reader.GetFieldValue<byte[]>(4), reader.GetInt64(3));
-            if (reader.GetInt32(5) != RowChecksums.Entry(row.Key, entry))
-            {
-                throw Damaged(row.Key, entry.Index, "checksum");
-            }
-
-            if (entries.Count > 0 && entry.Index != entries[^1].Index + 1)
-            {
-                throw Damaged(row.Key, entries[^1].Index + 1, "missing");
-            }
-
-            entries.Add(entry);
-        }
-
-        VerifyEnds(row, entries);
-    }
-
-    // The log reaches from the snapshot, or before it, to the row's last index: an entry lost at either end is missed
-    // too.
-    private static void VerifyEnds(PeerRow row, List<Entry> entries)
-    {
-        long first = entries.Count > 0 ? entries[0].Index : row.Snapshot.Index + 1;
-        long last = entries.Count > 0 ? entries[^1].Index : row.Snapshot.Index;
-        if (first > row.Snapshot.Index + 1)
-        {
-            throw Damaged(row.Key, row.Snapshot.Index + 1, $"missing, after the snapshot at {row.Snapshot.Index}");
-        }
-
-        if (last < row.LastIndex)
-        {
-            throw Damaged(row.Key, last + 1, $"missing, the last is {row.LastIndex}");
-        }
-
-        if (last > row.LastIndex)
-        {
-            throw Damaged(row.Key, row.LastIndex + 1, $"unexpected, the last is {row.LastIndex}");
-        }
-    }
-
-    private static CorruptRowException Damaged(PeerKey key, long index, string what) =>
-        new($"table log, peer {key}, index {index}: {what}");
 }

@@ -48,18 +48,13 @@ internal static class PeerRows
         return true;
     }
 
-    /// <summary>How much the log and all snapshots of a peer are, whether it has a row or not.</summary>
+    /// <summary>How much the log and all snapshots of a peer may be, whether it has a row or not.</summary>
     public static async Task<long> ReadBytesAsync(NpgsqlConnection connection, PeerKey key)
     {
         await using var command = new NpgsqlCommand(
-            """
-            SELECT coalesce(sum(octet_length(data)), 0)::bigint FROM (
-                SELECT data FROM coordinator.log WHERE group_id = $1 AND peer_id = $2
-                UNION ALL SELECT data FROM coordinator.snapshot_chunk WHERE group_id = $1 AND peer_id = $2) AS stored
-            """,
-            connection);
+            "SELECT coalesce(sum(octet_length(data)), 0)::bigint FROM coordinator.snapshot_chunk WHERE group_id = $1 AND peer_id = $2", connection);
         command.Add(key.Group).Add(key.Peer.Value);
-        return (long)(await command.ExecuteScalarAsync())!;
+        return (long)(await command.ExecuteScalarAsync())! + await LogTables.ReadBytesMaxAsync(connection);
     }
 
     /// <summary>
@@ -72,7 +67,7 @@ internal static class PeerRows
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
         await DeleteRowAsync(connection, key, storageId);
 
-        foreach (string table in (string[])["log", "snapshot_chunk"])
+        foreach (string table in (await LogTables.ReadNamesAsync(connection)).Append("snapshot_chunk"))
         {
             await using var command = new NpgsqlCommand(
                 $"""

@@ -42,8 +42,9 @@ internal static class RenewedRows
             if (await replace.ExecuteNonQueryAsync() == 0)
                 return false;
         }
-        await using (NpgsqlCommand clear = new("DELETE FROM coordinator.log WHERE group_id = $1 AND peer_id = $2", connection))
+        foreach (string table in await LogTables.ReadNamesAsync(connection))
         {
+            await using NpgsqlCommand clear = new($"DELETE FROM coordinator.{table} WHERE group_id = $1 AND peer_id = $2", connection);
             clear.Parameters.With(key.Group).With(key.Peer.Value);
             await clear.ExecuteNonQueryAsync();
         }

@@ -10,7 +10,7 @@ internal static class SchemaMigrations
 {
     /// <summary>Entry <c>i</c> leads from version <c>i</c> to <c>i + 1</c>.</summary>
     public static readonly IReadOnlyList<SchemaStep> Steps =
-        [new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6)];
+        [new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6), new(Version7, FeatureLevels.LogBatches)];
 
     public static int Version => Steps.Count;
 
@@ -138,10 +138,46 @@ internal static class SchemaMigrations
 
         COMMENT ON TABLE coordinator.restored IS 'What a cluster with all its peers in this database was made of; none: of nothing.';
         """;
+
+    // Beside the table of single entries, which it neither locks nor changes: other silos go on writing meanwhile.
+    private const string Version7 =
+        """
+        CREATE TABLE coordinator.log_batch (
+            group_id     integer NOT NULL,
+            peer_id      bigint NOT NULL,
+            first_index  bigint NOT NULL,
+            last_index   bigint NOT NULL,
+            data         bytea NOT NULL,
+            PRIMARY KEY (group_id, peer_id, last_index)
+        ) WITH (toast_tuple_target = 8160);
+
+        ALTER TABLE coordinator.log_batch ALTER COLUMN data SET STORAGE EXTERNAL;
+
+        CREATE VIEW coordinator.log_entry AS
+        SELECT group_id, peer_id, index, term, type, stamp, data, checksum FROM coordinator.log
+        UNION ALL
+        SELECT b.group_id, b.peer_id, e.index,
+            ('x' || encode(substring(b.data FROM e.start FOR 8), 'hex'))::bit(64)::bigint,
+            get_byte(b.data, e.start + 23)::smallint,
+            ('x' || encode(substring(b.data FROM e.start + 8 FOR 8), 'hex'))::bit(64)::bigint,
+            substring(b.data FROM e.start + 25 FOR ('x' || encode(substring(b.data FROM e.start + 20 FOR 4), 'hex'))::bit(32)::integer),
+            ('x' || encode(substring(b.data FROM e.start + 16 FOR 4), 'hex'))::bit(32)::integer
+        FROM coordinator.log_batch b, LATERAL (
+            WITH RECURSIVE entry (index, start) AS (
+                SELECT ('x' || encode(substring(b.data FOR 8), 'hex'))::bit(64)::bigint, 9
+                UNION ALL
+                SELECT index + 1, start + 25 + ('x' || encode(substring(b.data FROM start + 20 FOR 4), 'hex'))::bit(32)::integer
+                FROM entry WHERE index < b.last_index AND start < octet_length(b.data))
+            SELECT * FROM entry WHERE index >= b.first_index) e;
+
+        COMMENT ON TABLE coordinator.log_batch IS 'Entries that were written together; those from first_index to last_index count.';
+        COMMENT ON VIEW coordinator.log_entry IS 'A row for each entry of log and log_batch, for people to read.';
+        """;
 }
 
 /// <param name="Level">
 /// The feature level that all groups in a database must have before it takes the step: until an operator has confirmed that
-/// level, the program before has to be able to open the database again (rule 25). A new database takes all steps at once.
+/// level, the program before has to be able to open the database again (rule 25). That holds for a new database too: its
+/// peers may be of a cluster that can still go back.
 /// </param>
 internal sealed record SchemaStep(string Sql, int Level = FeatureLevels.First);

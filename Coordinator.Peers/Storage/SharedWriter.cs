@@ -116,7 +116,7 @@ internal sealed class SharedWriter : IAsyncDisposable
                 throw DatabaseConnections.Refused(refusals);
             }
 
-            _statement ??= await WriteStatement.PrepareAsync(_connections);
+            await PrepareAsync(writes);
         }
         catch (Exception e)
         {
@@ -127,7 +127,7 @@ internal sealed class SharedWriter : IAsyncDisposable
 
         try
         {
-            return await _statement.ExecuteAsync(writes, TimeoutOf(writes), _connections.Time);
+            return await _statement!.ExecuteAsync(writes, TimeoutOf(writes), _connections.Time);
         }
         catch (Exception e)
         {
@@ -137,6 +137,22 @@ internal sealed class SharedWriter : IAsyncDisposable
             StorageLog.WritesLost(_log, writes.Count, outcome, e);
             return All(writes, outcome);
         }
+    }
+
+    private async ValueTask PrepareAsync(IReadOnlyList<PeerWrite> writes)
+    {
+        try
+        {
+            if (_statement is { } prepared && await prepared.IsOutdatedAsync(writes, _connections))
+                await DropStatementAsync();
+        }
+        catch
+        {
+            await DropStatementAsync();
+            throw;
+        }
+
+        _statement ??= await WriteStatement.PrepareAsync(_connections);
     }
 
     /// <summary>A follower that catches up stores much at once, and tries again what was cut off.</summary>

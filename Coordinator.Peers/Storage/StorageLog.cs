@@ -86,4 +86,10 @@ internal static partial class StorageLog
 
     [LoggerMessage(2022, LogLevel.Warning, "Peer {Key} is removed, but some of what was stored of it can't be deleted: {Damage}")]
     public static partial void PeerRemovedInPart(ILogger log, PeerKey key, string damage);
+
+    [LoggerMessage(2023, LogLevel.Debug, "The database's schema has gone from version {Found} to {Version}")]
+    public static partial void SchemaRaised(ILogger log, int found, int version);
+
+    [LoggerMessage(2024, LogLevel.Warning, "The database's schema stays at version {Version} until a peer starts the next time: {Reason}")]
+    public static partial void SchemaNotRaised(ILogger log, int version, string reason);
 }

@@ -8,7 +8,8 @@ namespace Coordinator.Grains.Storage;
 /// </summary>
 internal sealed class WriteBatch
 {
-    public WriteBatch(IReadOnlyList<PeerWrite> writes)
+    /// <param name="isPacked">Whether a write's entries go into rows of <see cref="LogBatch"/>, not each into one of its own.</param>
+    public WriteBatch(IReadOnlyList<PeerWrite> writes, Func<PeerWrite, bool> isPacked)
     {
         Writes = writes;
         Groups = Column(w => w.Key.Group);
@@ -33,7 +34,9 @@ internal sealed class WriteBatch
         SnapshotChecksums = Column(w => w.Snapshot is { } s ? RowChecksums.Snapshot(w.Key, s) : (int?)null);
         Sightings = Column(w => w.Sightings is { } s ? SightingsCodec.Encode(w.Key, s) : null);
 
-        int rows = writes.Sum(w => w.Entries.Count);
+        bool[] packed = Column(isPacked);
+        Packed = [.. writes.SelectMany((write, i) => (packed[i] ? LogBatch.Pack(write) : []).Select(batch => (i + 1, batch)))];
+        int rows = writes.Where((_, i) => !packed[i]).Sum(w => w.Entries.Count);
         EntryWrites = new int[rows];
         EntryIndexes = new long[rows];
         EntryTerms = new long[rows];
@@ -41,7 +44,7 @@ internal sealed class WriteBatch
         EntryStamps = new long[rows];
         EntryData = new ReadOnlyMemory<byte>[rows];
         EntryChecksums = new int[rows];
-        FillEntries();
+        FillEntries(packed);
     }
 
     public IReadOnlyList<PeerWrite> Writes { get; }
@@ -82,6 +85,9 @@ internal sealed class WriteBatch
     public ReadOnlyMemory<byte>[] EntryData { get; }
     public int[] EntryChecksums { get; }
 
+    /// <summary>Each with the write that it belongs to, counted from 1.</summary>
+    public (int Write, LogBatch Row)[] Packed { get; }
+
     /// <summary>Payload bytes of a write, by which statements are bounded.</summary>
     public static long BytesOf(PeerWrite write) => write.Entries.Sum(e => (long)e.Data.Length);
 
@@ -92,12 +98,12 @@ internal sealed class WriteBatch
 
     private T[] Column<T>(Func<PeerWrite, T> field) => [.. Writes.Select(field)];
 
-    private void FillEntries()
+    private void FillEntries(bool[] packed)
     {
         int row = 0;
         for (int i = 0; i < Writes.Count; i++)
         {
-            foreach (Entry entry in Writes[i].Entries)
+            foreach (Entry entry in packed[i] ? [] : Writes[i].Entries)
             {
                 EntryWrites[row] = i + 1;
                 EntryIndexes[row] = entry.Index;

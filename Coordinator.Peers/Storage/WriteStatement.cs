@@ -19,7 +19,7 @@ internal sealed class WriteStatement : IAsyncDisposable
     // The head is dropped from where the last write left off: else each would step over all dead rows that no vacuum has removed yet.
     //
     // Raft: the term never falls (§5.1), a vote never changes within a term (§5.2), what is committed stays (rule 8).
-    private const string Sql =
+    private const string Changes =
         """
         /* write */ WITH wanted AS MATERIALIZED (
             SELECT * FROM unnest(
@@ -65,7 +65,8 @@ internal sealed class WriteStatement : IAsyncDisposable
                    OR w.snapshot_index BETWEEN p.snapshot_index AND coalesce(w.last_index, p.last_index))
               AND w.compact_through <= coalesce(w.snapshot_index, p.snapshot_index)
             RETURNING p.group_id, p.peer_id, w.ordinal, w.last_index AS keep_last, w.dropped_before,
-                CASE WHEN w.replace_log THEN w.snapshot_index ELSE w.compact_through END AS drop_through
+                CASE WHEN w.replace_log THEN w.snapshot_index ELSE w.compact_through END AS drop_through,
+                CASE WHEN w.replace_log THEN 0 ELSE w.first_index - 1 END AS keep_through
         ),
         dropped_tail AS (
             DELETE FROM coordinator.log e USING updated u
@@ -85,6 +86,10 @@ internal sealed class WriteStatement : IAsyncDisposable
                 term = excluded.term, type = excluded.type, stamp = excluded.stamp, data = excluded.data,
                 checksum = excluded.checksum
         )
+        """;
+
+    private const string Outcomes =
+        """
         SELECT w.ordinal::int, CASE
             WHEN EXISTS (SELECT FROM updated u WHERE u.ordinal = w.ordinal) THEN 'committed'
             WHEN EXISTS (SELECT FROM locked l WHERE l.group_id = w.group_id AND l.peer_id = w.peer_id) THEN 'fenced'
@@ -94,37 +99,81 @@ internal sealed class WriteStatement : IAsyncDisposable
         FROM wanted w
         """;
 
+    // What counts of a stored batch is what lies above drop_through and up to keep_through, which is null if no entry is replaced. A batch
+    // with nothing of that is deleted, and one with a part is narrowed; the four conditions exclude each other. New batches are of writes
+    // that replace nothing, so their keys are free.
+    private static readonly string BatchChanges =
+        $"""
+        , dropped_tail_batches AS (
+            DELETE FROM coordinator.log_batch b USING updated u
+            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id AND b.last_index > u.keep_through
+              AND (b.first_index > u.keep_through OR u.drop_through >= u.keep_through)
+        ),
+        cut_tail_batch AS (
+            UPDATE coordinator.log_batch b SET first_index = greatest(b.first_index, u.drop_through + 1), last_index = u.keep_through
+            FROM updated u
+            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id AND b.last_index > u.keep_through
+              AND b.first_index <= u.keep_through AND u.drop_through < u.keep_through
+        ),
+        dropped_head_batches AS (
+            DELETE FROM coordinator.log_batch b USING updated u
+            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id
+              AND b.last_index > u.dropped_before AND b.last_index <= least(u.drop_through, u.keep_through)
+        ),
+        cut_head_batch AS (
+            UPDATE coordinator.log_batch b SET first_index = u.drop_through + 1
+            FROM updated u
+            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id AND b.first_index <= u.drop_through
+              AND b.last_index > u.drop_through AND b.last_index <= least(u.drop_through + {LogBatch.EntriesMax}, u.keep_through)
+        ),
+        appended_batches AS (
+            INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, data)
+            SELECT u.group_id, u.peer_id, b.first_index, b.last_index, b.data
+            FROM unnest($30::int[], $31::bigint[], $32::bigint[], $33::bytea[]) AS b (ordinal, first_index, last_index, data)
+            JOIN updated u ON u.ordinal = b.ordinal
+        )
+        """;
+
+    private readonly bool _hasBatches;
     private readonly NpgsqlConnection _connection;
     private readonly NpgsqlCommand _command;
     private readonly AppendCommands _appends;
     private readonly LastStoredEntries _tails = new();
     private readonly LastServerWarning _warnings;
 
-    private WriteStatement(NpgsqlConnection connection, DatabaseConnections connections)
+    private WriteStatement(NpgsqlConnection connection, DatabaseConnections connections, bool hasBatches)
     {
+        _hasBatches = hasBatches;
         _connection = connection;
-        _command = new NpgsqlCommand(Sql, connection);
-        _appends = new AppendCommands(connection);
+        _command = new NpgsqlCommand($"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}", connection);
+        _appends = new AppendCommands(connection, hasBatches);
         _warnings = new LastServerWarning(connection, connections);
-        Bind(new WriteBatch([]));
+        Bind([]);
     }
 
     /// <summary>Connects and prepares; nothing is written if it throws.</summary>
     public static async Task<WriteStatement> PrepareAsync(DatabaseConnections connections)
     {
-        var statement = new WriteStatement(await connections.OpenAsync(CancellationToken.None), connections);
+        NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         try
         {
-            await Watchdog.RunAsync(
-                statement._connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
+            var statement = new WriteStatement(connection, connections, await HasBatchesAsync(connection, connections));
+            await Watchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
             return statement;
         }
         catch
         {
-            await statement.DisposeAsync();
+            await connection.DisposeAsync();
             throw;
         }
     }
+
+    /// <summary>
+    /// Whether the database has got its table of batches since this was prepared. Asked when an activation is new here: its peer may have
+    /// come from a silo that has written some, and they have to go when they are replaced. Nothing is written if it throws.
+    /// </summary>
+    public async ValueTask<bool> IsOutdatedAsync(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
+        !_hasBatches && !writes.All(_tails.Knows) && await HasBatchesAsync(_connection, connections);
 
     /// <summary>
     /// One outcome for each write, in order. Whatever it throws, the writes may have landed, or land later.
@@ -144,6 +193,9 @@ internal sealed class WriteStatement : IAsyncDisposable
         await _connection.DisposeAsync();
     }
 
+    private static Task<bool> HasBatchesAsync(NpgsqlConnection connection, DatabaseConnections connections) =>
+        Watchdog.RunAsync(connection, () => LogTables.HasBatchesAsync(connection), connections.WriteTimeout, connections.Time);
+
     private async Task<bool> PrepareCommandAsync()
     {
         await _command.PrepareAsync();
@@ -161,7 +213,7 @@ internal sealed class WriteStatement : IAsyncDisposable
         }
         else
         {
-            Bind(new WriteBatch(writes));
+            Bind(writes);
             outcomes = await ReadOutcomesAsync(writes.Count);
         }
         for (int i = 0; i < outcomes.Length; i++)
@@ -197,8 +249,9 @@ internal sealed class WriteStatement : IAsyncDisposable
         _ => throw new InvalidOperationException($"The write statement answered {word}."),
     };
 
-    private void Bind(WriteBatch batch)
+    private void Bind(IReadOnlyList<PeerWrite> writes)
     {
+        var batch = new WriteBatch(writes, write => _hasBatches && _tails.Appends(write));
         _command.Parameters.Clear();
         _command
             .Add(batch.Groups).Add(batch.Peers).Add(batch.Epochs).Add(batch.WriteSeqs).Add(batch.Terms).Add(batch.Votes)
@@ -209,5 +262,11 @@ internal sealed class WriteStatement : IAsyncDisposable
             .Add(batch.EntryWrites).Add(batch.EntryIndexes).Add(batch.EntryTerms).Add(batch.EntryTypes)
             .Add(batch.EntryStamps).Add(batch.EntryData).Add(batch.EntryChecksums).Add(batch.Sightings)
             .Add(batch.Writes.Select(_tails.DroppedBefore).ToArray());
+        if (_hasBatches)
+        {
+            _command
+                .Add(Array.ConvertAll(batch.Packed, one => one.Write)).Add(Array.ConvertAll(batch.Packed, one => one.Row.FirstIndex))
+                .Add(Array.ConvertAll(batch.Packed, one => one.Row.LastIndex)).Add(Array.ConvertAll(batch.Packed, one => one.Row.Bytes));
+        }
     }
 }

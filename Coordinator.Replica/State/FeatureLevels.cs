@@ -71,6 +71,9 @@ public static class FeatureLevels
     /// </summary>
     public const int TimesOfDay = 10;
 
+    /// <summary>A database keeps entries that were written together in one row.</summary>
+    public const int LogBatches = 10;
+
     /// <summary>The highest that this program knows.</summary>
     public const int Known = ReleasesAlwaysPass;
 

@@ -159,6 +159,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     {
         await PutAsync("key");
         await Silo.DisposeAsync();
+        await ExecuteAsync(StoredEntries.Unpack);
         await ExecuteAsync("UPDATE coordinator.log SET stamp = stamp + 1 WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log WHERE peer_id = 2)");
         RecoveryPlan plan = RecoveryPlan.Of([await ReadAsync()]);
         Assert.Contains("checksum", Assert.Single(plan.Damaged).Why, StringComparison.Ordinal);
@@ -188,6 +189,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         HardState state = row.HardState with { Commit = Math.Min(row.HardState.Commit, last) };
         await ExecuteAsync(
             $"""
+            {StoredEntries.Unpack}
             DELETE FROM coordinator.log WHERE peer_id = {peer} AND index > {last};
             UPDATE coordinator.peer SET last_index = {last}, log_checksum = {RowChecksums.Log(key, last)},
                 commit_index = {state.Commit}, checksum = {RowChecksums.State(key, row.WriteSeq, state)} WHERE peer_id = {peer};

@@ -67,6 +67,8 @@ public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenar
 
     private static async Task AlterEntryAsync(NpgsqlConnection connection)
     {
+        await using (var unpack = new NpgsqlCommand(StoredEntries.Unpack, connection))
+            await unpack.ExecuteNonQueryAsync();
         Entry altered = default;
         await using (var select = new NpgsqlCommand(
             "SELECT index, term, stamp, data FROM coordinator.log WHERE peer_id = 3 AND type = 0 AND length(data) > 0", connection))

@@ -71,7 +71,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
         // As it was before the first start, but for a row of the last group that can't be stored.
         await ExecuteAsync(
             """
-            TRUNCATE coordinator.cluster, coordinator.peer, coordinator.log, coordinator.snapshot_chunk;
+            TRUNCATE coordinator.cluster, coordinator.peer, coordinator.log, coordinator.log_batch, coordinator.snapshot_chunk;
             CREATE FUNCTION cut() RETURNS trigger LANGUAGE plpgsql AS $$
                 BEGIN PERFORM pg_terminate_backend(pg_backend_pid()); RETURN NEW; END $$;
             CREATE TRIGGER cut BEFORE INSERT ON coordinator.peer FOR EACH ROW WHEN (NEW.group_id = 3) EXECUTE FUNCTION cut();

@@ -75,6 +75,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         string kept = await PutAsync();
         await RestAsync();
         await StopAsync();
+        await ExecuteAsync(StoredEntries.Unpack);
         await ExecuteAsync(
             "UPDATE coordinator.log SET data = data || '\\x00'::bytea WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log)");
         await StartAsync();

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Postgres;
 /// <summary>A database that goes back in time behind its peers' back: all that they have stored is put back as it was.</summary>
 internal static class RowsPutBack
 {
-    private static readonly string[] Tables = ["cluster", "silo", "peer", "log", "snapshot_chunk"];
+    private static readonly string[] Tables = ["cluster", "silo", "peer", "log", "log_batch", "snapshot_chunk"];
 
     /// <summary>A copy of all that is stored, as of one moment.</summary>
     public static Task KeepAsync(NpgsqlConnection connection, string name) => ExecuteAsync(

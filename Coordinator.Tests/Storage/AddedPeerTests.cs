@@ -204,7 +204,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     private Task<long> RowsAsync() => QueryAsync<long>(
         """
         SELECT (SELECT count(*) FROM coordinator.peer WHERE peer_id = 4)
-             + (SELECT count(*) FROM coordinator.log WHERE peer_id = 4)
+             + (SELECT count(*) FROM coordinator.log_entry WHERE peer_id = 4)
              + (SELECT count(*) FROM coordinator.snapshot_chunk WHERE peer_id = 4)
         """);
 }

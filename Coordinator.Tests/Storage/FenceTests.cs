@@ -70,6 +70,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task Of_several_peers_in_one_statement_only_the_fenced_the_busy_and_the_missing_fail()
     {
+        await TakeAllStepsAsync();
         PeerDatabase database = await OpenAsync();
         await database.BootstrapAsync(
             Guid.NewGuid(), 1, [.. Enumerable.Range(1, 6).Select(i => NewPeer(i))], CancellationToken.None);

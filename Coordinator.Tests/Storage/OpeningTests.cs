@@ -13,6 +13,9 @@ namespace Coordinator.Tests.Storage;
 /// <summary>Opening, migrating and bootstrapping a database, and what is refused then.</summary>
 public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
 {
+    /// <summary>Of the schema that the releases before know.</summary>
+    private const int ReleasedVersion = 6;
+
     [Fact]
     public async Task A_cluster_is_bootstrapped_once_and_read_back()
     {
@@ -116,33 +119,33 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         PeerDatabase[] databases = await Task.WhenAll(Enumerable.Range(0, 6).Select(_ => OpenAsync()));
 
         Assert.Equal(6, databases.Length);
-        Assert.Equal(SchemaMigrations.Version, (int)await QueryAsync<long>("SELECT count(*) FROM coordinator.schema_version"));
+        Assert.Equal(ReleasedVersion, await VersionAsync());
         await databases[0].BootstrapAsync(Guid.NewGuid(), 1, [NewPeer(1)], CancellationToken.None);
         await ActivateAsync(databases[5]);
     }
 
     [Fact]
-    public async Task A_step_of_a_higher_level_waits_until_all_groups_have_it_and_a_new_database_takes_it_at_once()
+    public async Task A_step_of_a_higher_level_waits_until_all_groups_have_it_also_in_a_new_database()
     {
-        IReadOnlyList<SchemaStep> steps =
-            [.. SchemaMigrations.Steps, new SchemaStep("CREATE TABLE coordinator.later ()", FeatureLevels.Known + 1)];
         PeerDatabase database = await OpenAsync();
-        await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
-        // Nobody has confirmed anything of a database without a peer.
-        Assert.Equal((SchemaMigrations.Version, SchemaMigrations.Version), await Migrator.MigrateAsync(connection, steps));
-
         await database.BootstrapAsync(
-            Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.Known + 1), AtLevel(2, FeatureLevels.Known)], CancellationToken.None);
-        Assert.Equal((SchemaMigrations.Version, SchemaMigrations.Version), await Migrator.MigrateAsync(connection, steps));
+            Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.LogBatches), AtLevel(2, FeatureLevels.LogBatches - 1), NewPeer(3)], CancellationToken.None);
+        foreach (long peer in (long[])[3, 2])
+        {
+            database = await OpenAsync();
+            await ActivateAsync(database, peer);
+            await ActivateAsync(database, 1);
+            Assert.Equal(ReleasedVersion, await VersionAsync());
+            // The level of the third can't be read, and the second is of a group that may go back.
+            await ExecuteAsync($"DELETE FROM coordinator.peer WHERE peer_id = {peer}");
+        }
 
-        await ExecuteAsync("DELETE FROM coordinator.peer WHERE peer_id = 2");
-        Assert.Equal((SchemaMigrations.Version, steps.Count), await Migrator.MigrateAsync(connection, steps));
-        Assert.Equal((steps.Count, steps.Count), await Migrator.MigrateAsync(connection, steps));
-        await Assert.ThrowsAsync<SchemaTooNewException>(() => OpenAsync());
-
-        await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
-        Assert.Equal((0, steps.Count), await Migrator.MigrateAsync(connection, steps));
+        await ActivateAsync(await OpenAsync(), 1);
+        Assert.Equal(SchemaMigrations.Version, await VersionAsync());
+        await Assert.ThrowsAsync<SchemaTooNewException>(() => Migrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Take(ReleasedVersion)]));
     }
+
+    private async Task<int> VersionAsync() => (int)await QueryAsync<long>("SELECT count(*) FROM coordinator.schema_version");
 
     private static NewPeer AtLevel(long peer, int level)
     {

@@ -44,9 +44,9 @@ internal sealed class PausedWrites(NpgsqlConnection admin)
                 WriteStep.BeforeRowLock =>
                     "CREATE TRIGGER pause BEFORE UPDATE ON coordinator.peer FOR EACH STATEMENT EXECUTE FUNCTION public.wait_for_test()",
                 WriteStep.AfterRowLock =>
-                    "CREATE TRIGGER pause BEFORE INSERT ON coordinator.log FOR EACH ROW EXECUTE FUNCTION public.wait_for_test()",
+                    OnLog(table => $"CREATE TRIGGER pause BEFORE INSERT ON {table} FOR EACH ROW"),
                 WriteStep.AtCommit =>
-                    "CREATE CONSTRAINT TRIGGER pause AFTER INSERT ON coordinator.log DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.wait_for_test()",
+                    OnLog(table => $"CREATE CONSTRAINT TRIGGER pause AFTER INSERT ON {table} DEFERRABLE INITIALLY DEFERRED FOR EACH ROW"),
                 _ =>
                     "CREATE CONSTRAINT TRIGGER pause AFTER INSERT ON coordinator.snapshot_chunk DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.wait_for_test()",
             });
@@ -55,6 +55,9 @@ internal sealed class PausedWrites(NpgsqlConnection admin)
     }
 
     public Task ReleaseAsync() => ExecuteAsync("SELECT pg_advisory_unlock(77)");
+
+    private static string OnLog(Func<string, string> trigger) =>
+        $"{trigger("coordinator.log")} EXECUTE FUNCTION public.wait_for_test(); {trigger("coordinator.log_batch")} EXECUTE FUNCTION public.wait_for_test()";
 
     private async Task ExecuteAsync(string sql)
     {

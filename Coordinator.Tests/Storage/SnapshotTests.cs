@@ -50,7 +50,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         }
 
         Assert.Equal([0, 0, 11, 11], droppedBefore);
-        Assert.Equal(14, await QueryAsync<long>($"SELECT min(index) FROM coordinator.log WHERE peer_id = {peer.Key.Peer}"));
+        Assert.Equal(14, await QueryAsync<long>($"SELECT min(index) FROM coordinator.log_entry WHERE peer_id = {peer.Key.Peer}"));
         Assert.Equal(0, tails.DroppedBefore(Write(peer, 6, Hard(commit: 14))));
     }
 

@@ -74,6 +74,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
 
     private async Task<ScriptClient[]> OpenClientsAsync()
     {
+        await TakeAllStepsAsync();
         var clients = new List<ScriptClient>();
         foreach (string name in (string[])["script-0", "script-1"])
         {

@@ -27,6 +27,9 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
 
     protected NpgsqlConnection Admin { get; private set; } = null!;
 
+    /// <summary>False: the schema is that of the releases before.</summary>
+    protected bool HasBatches { get; set; } = true;
+
     public async Task InitializeAsync()
     {
         Database = await Server.CreateDatabaseAsync();
@@ -76,11 +79,16 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
 
     protected async Task<PeerDatabase> OpenBootstrappedAsync(PeerDatabaseOptions? options = null, TimeProvider? time = null)
     {
+        if (HasBatches)
+            await TakeAllStepsAsync();
         PeerDatabase database = await OpenAsync(options, time);
         await database.BootstrapAsync(
             Guid.NewGuid(), 1, [NewPeer(1), NewPeer(2), NewPeer(3)], CancellationToken.None);
         return database;
     }
+
+    /// <summary>Of the schema, as if they were confirmed: the snapshots of these tests have no feature level.</summary>
+    protected Task TakeAllStepsAsync() => Migrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))]);
 
     protected static NewPeer NewPeer(long peer) =>
         new(Key(peer), Guid.NewGuid(), Hard(), SnapshotIndex, new Term(1), SnapshotData);

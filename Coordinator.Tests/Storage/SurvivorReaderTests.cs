@@ -63,6 +63,27 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
         Assert.Equal(3, found.Damaged.Count);
     }
 
+    [Fact]
+    public async Task A_damaged_page_of_single_entries_takes_no_batch_that_comes_before_it()
+    {
+        await TakeAllStepsAsync();
+        await using (PeerDatabase database = await PeerDatabase.OpenAsync(Options(), TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None))
+        {
+            await database.BootstrapAsync(Guid.NewGuid(), 1, [NewPeer(1)], CancellationToken.None);
+            LoadedPeer peer = await ActivateAsync(database);
+            await database.WriteAsync(Write(peer, 1, null, Entry(11)));
+            await database.WriteAsync(Write(peer, 2, Hard(commit: 13), Entry(12), Entry(13)));
+            Assert.True(await database.WriteSnapshotChunkAsync(peer.Key, peer.Epoch, 1, 0, SnapshotData, CancellationToken.None));
+            await database.WriteAsync(Write(peer, 3, Hard(commit: 13)) with { Snapshot = peer.Snapshot.Pointer with { Epoch = peer.Epoch, Id = 1, Index = 11 } });
+            await database.WriteAsync(Write(await ActivateAsync(database), 1, null, Entry(14)));
+        }
+        await Server.DamageAsync(Database, "coordinator.log", page: 0);
+
+        Survivor cut = Assert.Single((await ReadAsync()).Survivors);
+        Assert.Equal((13, 13), (cut.LastIndex, cut.CommitIndex));
+        Assert.Contains("invalid page in block 0", cut.Damage, StringComparison.Ordinal);
+    }
+
     /// <summary>The log of peer 1, from 11 on, all of it committed.</summary>
     private async Task WriteAsync(int lastIndex)
     {

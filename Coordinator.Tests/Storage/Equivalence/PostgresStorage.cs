@@ -86,7 +86,7 @@ internal sealed partial class PostgresStorage(
                    snapshot_term, snapshot_chunks, snapshot_bytes, last_index
             FROM coordinator.peer WHERE group_id = {Group};
             SELECT l.peer_id, l.index, l.term, l.type, l.data, l.stamp
-            FROM coordinator.log l JOIN coordinator.peer USING (group_id, peer_id) WHERE group_id = {Group};
+            FROM coordinator.log_entry l JOIN coordinator.peer USING (group_id, peer_id) WHERE group_id = {Group};
             SELECT c.peer_id, c.epoch, c.snapshot_id, c.data
             FROM coordinator.snapshot_chunk c JOIN coordinator.peer USING (group_id, peer_id) WHERE group_id = {Group}
             """);

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Storage.Equivalence;
 /// </summary>
 internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsyncDisposable
 {
-    private static readonly string[] Tables = ["peer", "log", "snapshot_chunk"];
+    private static readonly string[] Tables = ["peer", "log", "log_batch", "snapshot_chunk"];
 
     private NpgsqlConnection? _connection;
 
@@ -18,6 +18,7 @@ internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsy
         CREATE TABLE steering.refusal ();
         CREATE TABLE steering.peer (LIKE coordinator.peer);
         CREATE TABLE steering.log (LIKE coordinator.log);
+        CREATE TABLE steering.log_batch (LIKE coordinator.log_batch);
         CREATE TABLE steering.snapshot_chunk (LIKE coordinator.snapshot_chunk);
         CREATE FUNCTION steering.at_begin() RETURNS trigger LANGUAGE plpgsql AS $$
         BEGIN
