@@ -15,8 +15,9 @@ internal sealed class WriteStatement : IAsyncDisposable
     // statement was sent: the snapshot that the log is read by is no older than the row.
     //
     // All parts see one snapshot, so a row cannot be deleted and inserted again: entries that the log already has are
-    // overwritten, and only those past the new ones are deleted. The two deletes and the insert touch different rows.
+    // overwritten, and only those past the new ones are deleted. The delete and the insert touch different rows.
     // The head is dropped from where the last write left off: else each would step over all dead rows that no vacuum has removed yet.
+    // Rows are looked up for one peer after the other, and not by a join: for that, a plan made while the table was empty reads all of it.
     //
     // Raft: the term never falls (§5.1), a vote never changes within a term (§5.2), what is committed stays (rule 8).
     private const string Changes =
@@ -68,13 +69,13 @@ internal sealed class WriteStatement : IAsyncDisposable
                 CASE WHEN w.replace_log THEN w.snapshot_index ELSE w.compact_through END AS drop_through,
                 CASE WHEN w.replace_log THEN 0 ELSE w.first_index - 1 END AS keep_through
         ),
-        dropped_tail AS (
-            DELETE FROM coordinator.log e USING updated u
-            WHERE e.group_id = u.group_id AND e.peer_id = u.peer_id AND e.index > u.keep_last
-        ),
-        dropped_head AS (
-            DELETE FROM coordinator.log e USING updated u
-            WHERE e.group_id = u.group_id AND e.peer_id = u.peer_id AND e.index > u.dropped_before AND e.index <= u.drop_through
+        dropped AS (
+            DELETE FROM coordinator.log WHERE ctid = ANY (ARRAY(
+                SELECT e.ctid FROM updated u, LATERAL (
+                    SELECT ctid FROM coordinator.log
+                    WHERE group_id = u.group_id AND peer_id = u.peer_id AND index > u.keep_last
+                    UNION SELECT ctid FROM coordinator.log
+                    WHERE group_id = u.group_id AND peer_id = u.peer_id AND index > u.dropped_before AND index <= u.drop_through) e))
         ),
         appended AS (
             INSERT INTO coordinator.log (group_id, peer_id, index, term, type, stamp, data, checksum)
@@ -100,31 +101,26 @@ internal sealed class WriteStatement : IAsyncDisposable
         """;
 
     // What counts of a stored batch is what lies above drop_through and up to keep_through, which is null if no entry is replaced. A batch
-    // with nothing of that is deleted, and one with a part is narrowed; the four conditions exclude each other. New batches are of writes
+    // with nothing of that is deleted, and one with a part is narrowed. New batches are of writes
     // that replace nothing, so their keys are free.
     private static readonly string BatchChanges =
         $"""
-        , dropped_tail_batches AS (
-            DELETE FROM coordinator.log_batch b USING updated u
-            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id AND b.last_index > u.keep_through
-              AND (b.first_index > u.keep_through OR u.drop_through >= u.keep_through)
+        , narrowed AS MATERIALIZED (
+            SELECT b.ctid AS place, greatest(b.first_index, u.drop_through + 1) AS first_index, least(b.last_index, u.keep_through) AS last_index
+            FROM updated u, LATERAL (
+                SELECT ctid, first_index, last_index FROM coordinator.log_batch
+                WHERE group_id = u.group_id AND peer_id = u.peer_id AND last_index > u.keep_through
+                UNION SELECT ctid, first_index, last_index FROM coordinator.log_batch
+                WHERE group_id = u.group_id AND peer_id = u.peer_id AND first_index <= u.drop_through
+                  AND last_index > u.dropped_before AND last_index <= u.drop_through + {LogBatch.EntriesMax}) b
         ),
-        cut_tail_batch AS (
-            UPDATE coordinator.log_batch b SET first_index = greatest(b.first_index, u.drop_through + 1), last_index = u.keep_through
-            FROM updated u
-            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id AND b.last_index > u.keep_through
-              AND b.first_index <= u.keep_through AND u.drop_through < u.keep_through
+        kept AS MATERIALIZED (SELECT * FROM narrowed WHERE first_index <= last_index),
+        dropped_batches AS (
+            DELETE FROM coordinator.log_batch WHERE ctid = ANY (ARRAY(SELECT place FROM narrowed WHERE first_index > last_index))
         ),
-        dropped_head_batches AS (
-            DELETE FROM coordinator.log_batch b USING updated u
-            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id
-              AND b.last_index > u.dropped_before AND b.last_index <= least(u.drop_through, u.keep_through)
-        ),
-        cut_head_batch AS (
-            UPDATE coordinator.log_batch b SET first_index = u.drop_through + 1
-            FROM updated u
-            WHERE b.group_id = u.group_id AND b.peer_id = u.peer_id AND b.first_index <= u.drop_through
-              AND b.last_index > u.drop_through AND b.last_index <= least(u.drop_through + {LogBatch.EntriesMax}, u.keep_through)
+        cut_batches AS (
+            UPDATE coordinator.log_batch b SET (first_index, last_index) = (SELECT k.first_index, k.last_index FROM kept k WHERE k.place = b.ctid)
+            WHERE b.ctid = ANY (ARRAY(SELECT place FROM kept))
         ),
         appended_batches AS (
             INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, data)
@@ -145,11 +141,13 @@ internal sealed class WriteStatement : IAsyncDisposable
     {
         _hasBatches = hasBatches;
         _connection = connection;
-        _command = new NpgsqlCommand($"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}", connection);
+        _command = new NpgsqlCommand(SqlOf(hasBatches), connection);
         _appends = new AppendCommands(connection, hasBatches);
         _warnings = new LastServerWarning(connection, connections);
         Bind([]);
     }
+
+    public static string SqlOf(bool hasBatches) => $"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}";
 
     /// <summary>Connects and prepares; nothing is written if it throws.</summary>
     public static async Task<WriteStatement> PrepareAsync(DatabaseConnections connections)

@@ -75,7 +75,9 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         string kept = await PutAsync();
         await RestAsync();
         await StopAsync();
-        await ExecuteAsync(StoredEntries.Unpack);
+        await using (NpgsqlConnection connection = await ConnectAsync())
+        await using (var unpack = new NpgsqlCommand(StoredEntries.Unpack, connection))
+            await unpack.ExecuteNonQueryAsync();
         await ExecuteAsync(
             "UPDATE coordinator.log SET data = data || '\\x00'::bytea WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log)");
         await StartAsync();

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Xml.Linq;
 using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
@@ -94,6 +95,25 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
         Assert.True(await database.RemovePeerAsync(peer.Key, peer.StorageId, CancellationToken.None));
 
         Assert.Equal(0, await QueryAsync<long>("SELECT count(*) FROM coordinator.log_batch"));
+    }
+
+    [Fact]
+    public async Task A_plan_that_was_made_for_empty_tables_reads_no_table_of_the_log_whole()
+    {
+        await OpenBootstrappedAsync();
+        await ExecuteAsync("VACUUM ANALYZE");
+        await using var connections = new DatabaseConnections(Options(), TimeProvider.System);
+        await using NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
+        await using (var prepare = new NpgsqlCommand($"DO $do$ BEGIN EXECUTE $sql$PREPARE write AS {WriteStatement.SqlOf(hasBatches: true)}$sql$; END $do$", connection))
+            await prepare.ExecuteNonQueryAsync();
+        await using var explain = new NpgsqlCommand($"EXPLAIN (FORMAT XML) EXECUTE write({string.Join(',', Enumerable.Repeat("NULL", 33))})", connection);
+
+        XElement[] scans = [.. XDocument.Parse((string)(await explain.ExecuteScalarAsync())!).Descendants()
+            .Where(node => Field(node, "Relation-Name") is "log" or "log_batch" && Field(node, "Node-Type") != "ModifyTable")];
+        Assert.NotEmpty(scans);
+        Assert.All(scans, scan => Assert.Matches("ctid|index >", Field(scan, "TID-Cond") ?? Field(scan, "Index-Cond") ?? Field(scan, "Recheck-Cond")));
+
+        static string? Field(XElement node, string name) => node.Element(node.Name.Namespace + name)?.Value;
     }
 
     [Fact]

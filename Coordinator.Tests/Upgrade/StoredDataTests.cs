@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Postgres;
+using Npgsql;
 
 namespace Coordinator.Tests.Upgrade;
 
@@ -33,6 +34,58 @@ public sealed class StoredDataTests
         await using SiloProcess again = SiloProcess.Start(home, words);
         await again.ReadyAsync();
         Assert.Equal("later", await Http.GetStringAsync(new Uri(home.Address, "/v1/config/app/colour")));
+    }
+
+    [Fact]
+    public async Task The_schema_stays_until_the_upgrade_is_confirmed_and_the_next_start_takes_its_step()
+    {
+        const string Version = "SELECT max(version)::bigint FROM coordinator.schema_version";
+        using SiloHome home = new();
+        await StoredData.MakeFolderAsync(home, StoredData.Embedded);
+        await RunAsync(async () =>
+        {
+            await PutAsync("before");
+            Assert.Equal(6, await NumberAsync(Version));
+            long last = await NumberAsync("SELECT max(last_index) FROM coordinator.peer");
+            using HttpResponseMessage confirmed = await Http.PostAsJsonAsync(new Uri(home.Address, "/v1/confirm-upgrade"), new { level = 10 });
+            Assert.True(confirmed.IsSuccessStatusCode, await confirmed.Content.ReadAsStringAsync());
+            using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+            while (await NumberAsync("SELECT min(snapshot_index) FROM coordinator.peer") <= last)
+                await Task.Delay(20, patience.Token);
+        });
+        await RunAsync(async () =>
+        {
+            await PutAsync("after");
+            Assert.Equal(7, await NumberAsync(Version));
+            Assert.NotEqual(0, await NumberAsync("SELECT count(*) FROM coordinator.log_batch"));
+        });
+        await RunAsync(async () =>
+        {
+            foreach (string key in (string[])["before", "after"])
+                Assert.Equal(key, await Http.GetStringAsync(new Uri(home.Address, $"/v1/config/{key}")));
+            Assert.Equal("12", await Http.GetStringAsync(new Uri(home.Address, "/v1/config/app/size")));
+        });
+
+        async Task RunAsync(Func<Task> use)
+        {
+            await using SiloProcess silo = SiloProcess.Start(home);
+            await silo.ReadyAsync();
+            await use();
+            await silo.StopAsync();
+        }
+
+        async Task PutAsync(string key)
+        {
+            using HttpResponseMessage put = await Http.PutAsync(new Uri(home.Address, $"/v1/config/{key}"), new StringContent(key));
+            Assert.True(put.IsSuccessStatusCode, await put.Content.ReadAsStringAsync());
+        }
+
+        async Task<long> NumberAsync(string sql)
+        {
+            await using NpgsqlConnection connection = await home.ConnectAsync();
+            await using NpgsqlCommand command = new(sql, connection);
+            return (long)(await command.ExecuteScalarAsync())!;
+        }
     }
 
     [Fact]
