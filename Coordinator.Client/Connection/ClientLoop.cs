@@ -42,6 +42,7 @@ internal sealed class ClientLoop
     // Being opened, to take its place.
     private SocketLink? _next;
     private TimeSpan _tickAt = TimeSpan.MaxValue;
+    private int _finishings;
     private bool _hasSent;
     private long _sessionId;
     private volatile bool _isStopped;
@@ -119,7 +120,8 @@ internal sealed class ClientLoop
     /// <summary>
     /// Ends what waits for nothing but the cluster's word that something was given back: all releases, and the client's own end.
     /// </summary>
-    public void StopWaiting() => Post(new LoopInput(LoopInputKind.StopWaiting));
+    /// <param name="finishing">The last that the platform had heard of. After a later one this comes too early, and does nothing.</param>
+    public void StopWaiting(int finishing) => Post(new LoopInput(LoopInputKind.StopWaiting, Items: finishing));
 
     /// <summary>Ends all that callers wait for, as their time-outs do.</summary>
     /// <param name="message">The exceptions' own.</param>
@@ -220,7 +222,7 @@ internal sealed class ClientLoop
             case LoopInputKind.Submit:
                 _calls.Add(input.Call!);
                 if (input.Call!.IsFinishing)
-                    _options.Platform?.Finishing(this);
+                    _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Submit(input.Call.Operation, input.Call, now);
                 if (input.Call.IsCancelled)
                     _machine.Cancel(input.Call.Operation, now);
@@ -257,17 +259,18 @@ internal sealed class ClientLoop
                 break;
             case LoopInputKind.Shutdown:
                 // Here and not by the caller: a platform that came to rest in between would end a wait that has not begun.
-                _options.Platform?.Finishing(this);
+                _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Shutdown(now);
                 break;
-            case LoopInputKind.StopWaiting:
-                foreach (PendingCall release in _calls.Where(call => call.Operation is ReleaseOperation or ReleaseLeaseOperation).ToArray())
+            case LoopInputKind.StopWaiting when input.Items == _finishings:
+                foreach (PendingCall release in _calls.Where(call => call.IsFinishing).ToArray())
                     _machine.GiveUp(release.Operation, input.Reason, now);
                 _isStopped |= _machine.IsStopping;
                 break;
             case LoopInputKind.TimeOut:
                 foreach (PendingCall call in _calls.ToArray())
                     _machine.GiveUp(call.Operation, input.Reason, now);
+                _isStopped |= _machine.IsStopping;
                 break;
         }
     }

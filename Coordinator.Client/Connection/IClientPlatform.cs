@@ -31,5 +31,6 @@ internal interface IClientPlatform
     /// The client has begun to give something back, or to end. Should it still wait when all of it is at rest, then for nothing
     /// but time, and <see cref="ClientLoop.StopWaiting"/> ends that: at the end of a test nobody advances it any more.
     /// </summary>
-    void Finishing(ClientLoop loop);
+    /// <param name="number">Counts these calls of the loop.</param>
+    void Finishing(ClientLoop loop, int number);
 }

@@ -48,6 +48,9 @@ internal sealed partial class ClientMachine
     public void GiveUp(Operation operation, string reason, ClientInstant now)
     {
         Advance(now);
+        // Its caller may wait for another release of the holding by now: the client's own, or that of another name.
+        if (operation is ReleaseOperation { Caller: null } passed)
+            operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
             GiveUp(operation, reason);
         Work();

@@ -42,6 +42,19 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
+    public async Task A_handle_that_a_cut_off_client_has_given_back_by_itself_is_disposed_of_though_no_time_passes()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient worker = cluster.CreateClient("worker");
+        LockHandle held = await worker.Locks.AcquireAsync("orders/42", new AcquireOptions { MaxHold = TimeSpan.FromSeconds(2) });
+        cluster.CutOff(worker);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
+        Assert.False(held.IsHeld);
+
+        await held.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Fact]
     public async Task Two_that_hold_permits_together_write_in_turn_until_both_are_replaced()
     {
         await using TestCluster cluster = new();

@@ -12,7 +12,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 {
     private readonly object _gate = new();
     private readonly HashSet<ClientLoop> _loops = [];
-    private readonly HashSet<ClientLoop> _finishing = [];
+    private readonly Dictionary<ClientLoop, int> _finishing = [];
     private readonly HashSet<MemorySocket> _sockets = [];
     private readonly List<PlatformTimer> _late = [];
     private (DateTimeOffset Utc, TimeSpan Skipped)? _pausedAt;
@@ -187,7 +187,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     public void End()
     {
         QueuedWork.ReturnThread();
-        ClientLoop[] waiting = [];
+        KeyValuePair<ClientLoop, int>[] waiting = [];
         lock (_gate)
         {
             if (--_running == 0)
@@ -199,7 +199,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         }
         // Not here: the caller may be about to wait, and would not hear of it.
         if (waiting.Length > 0)
-            ThreadPool.UnsafeQueueUserWorkItem(static loops => Array.ForEach(loops, loop => loop.StopWaiting()), waiting, preferLocal: false);
+            ThreadPool.UnsafeQueueUserWorkItem(static loops => Array.ForEach(loops, loop => loop.Key.StopWaiting(loop.Value)), waiting, preferLocal: false);
         activity.End();
     }
 
@@ -218,10 +218,10 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         }
     }
 
-    public void Finishing(ClientLoop loop)
+    public void Finishing(ClientLoop loop, int number)
     {
         lock (_gate)
-            _finishing.Add(loop);
+            _finishing[loop] = number;
     }
 
     /// <summary>Until the client has done all that it can do now.</summary>
