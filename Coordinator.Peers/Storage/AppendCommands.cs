@@ -47,8 +47,8 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     private const string AppendBatches =
         """
         appended AS (
-            INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, data)
-            SELECT u.group_id, u.peer_id, b.first_index, b.last_index, b.data
+            INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, entries, data)
+            SELECT u.group_id, u.peer_id, b.first_index, b.last_index, b.last_index - b.first_index + 1, b.data
             FROM updated u, unnest($13, $14, $15) AS b (first_index, last_index, data)
         )
         """;

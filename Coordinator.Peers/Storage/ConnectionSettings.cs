@@ -29,6 +29,7 @@ internal static class ConnectionSettings
         -c enable_seqscan=off
         -c enable_hashjoin=off
         -c enable_mergejoin=off
+        -c enable_tidscan=on
         -c jit=off
         """;
 

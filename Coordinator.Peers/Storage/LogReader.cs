@@ -38,7 +38,7 @@ internal static class LogReader
             return;
         await using var command = new NpgsqlCommand(
             """
-            SELECT first_index, last_index, data FROM coordinator.log_batch
+            SELECT first_index, last_index, data, entries FROM coordinator.log_batch
             WHERE group_id = $1 AND peer_id = $2 AND last_index > $3 ORDER BY last_index
             """,
             connection);
@@ -46,7 +46,11 @@ internal static class LogReader
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         while (await reader.ReadAsync())
         {
-            foreach ((Entry entry, int checksum) in new LogBatch(reader.GetInt64(0), reader.GetInt64(1), reader.GetFieldValue<byte[]>(2)).Unpack(key))
+            LogBatch batch = new(reader.GetInt64(0), reader.GetInt64(1), reader.GetFieldValue<byte[]>(2));
+            // Beyond its range a batch may have entries that were replaced, with checksums that are right.
+            if (batch.LastIndex - batch.FirstIndex + 1 != reader.GetInt32(3))
+                throw new CorruptRowException($"table log_batch, peer {key}, index {batch.FirstIndex}: its range does not fit its number of entries");
+            foreach ((Entry entry, int checksum) in batch.Unpack(key))
             {
                 if (entry.Index > after)
                     entries.Add(Verified("log_batch", key, entry, checksum));

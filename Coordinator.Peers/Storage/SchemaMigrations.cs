@@ -147,6 +147,7 @@ internal static class SchemaMigrations
             peer_id      bigint NOT NULL,
             first_index  bigint NOT NULL,
             last_index   bigint NOT NULL,
+            entries      integer NOT NULL,
             data         bytea NOT NULL,
             PRIMARY KEY (group_id, peer_id, last_index)
         ) WITH (toast_tuple_target = 8160);
@@ -171,6 +172,7 @@ internal static class SchemaMigrations
             SELECT * FROM entry WHERE index >= b.first_index) e;
 
         COMMENT ON TABLE coordinator.log_batch IS 'Entries that were written together; those from first_index to last_index count.';
+        COMMENT ON COLUMN coordinator.log_batch.entries IS 'How many count: so a damaged index is found.';
         COMMENT ON VIEW coordinator.log_entry IS 'A row for each entry of log and log_batch, for people to read.';
         """;
 }

@@ -119,12 +119,13 @@ internal sealed class WriteStatement : IAsyncDisposable
             DELETE FROM coordinator.log_batch WHERE ctid = ANY (ARRAY(SELECT place FROM narrowed WHERE first_index > last_index))
         ),
         cut_batches AS (
-            UPDATE coordinator.log_batch b SET (first_index, last_index) = (SELECT k.first_index, k.last_index FROM kept k WHERE k.place = b.ctid)
+            UPDATE coordinator.log_batch b SET (first_index, last_index, entries) = (
+                SELECT k.first_index, k.last_index, k.last_index - k.first_index + 1 FROM kept k WHERE k.place = b.ctid)
             WHERE b.ctid = ANY (ARRAY(SELECT place FROM kept))
         ),
         appended_batches AS (
-            INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, data)
-            SELECT u.group_id, u.peer_id, b.first_index, b.last_index, b.data
+            INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, entries, data)
+            SELECT u.group_id, u.peer_id, b.first_index, b.last_index, b.last_index - b.first_index + 1, b.data
             FROM unnest($30::int[], $31::bigint[], $32::bigint[], $33::bytea[]) AS b (ordinal, first_index, last_index, data)
             JOIN updated u ON u.ordinal = b.ordinal
         )

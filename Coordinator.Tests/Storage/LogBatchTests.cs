@@ -55,13 +55,14 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     [InlineData("UPDATE coordinator.log_batch SET data = set_byte(data, 28, 255)", "table log_batch, peer 1/1, index 12: not in its row")]
     [InlineData("UPDATE coordinator.log_batch SET data = substring(data FOR 70)", "table log_batch, peer 1/1, index 14: not in its row")]
     [InlineData("UPDATE coordinator.log_batch SET data = ''", "table log_batch, peer 1/1, index 12: not in its row")]
-    [InlineData("UPDATE coordinator.log_batch SET first_index = 11", "table log_batch, peer 1/1, index 11: not in its row")]
-    [InlineData("UPDATE coordinator.log_batch SET last_index = 15", "table log_batch, peer 1/1, index 15: not in its row")]
-    [InlineData("UPDATE coordinator.log_batch SET first_index = 13", "table log, peer 1/1, index 12: missing")]
-    [InlineData("UPDATE coordinator.log_batch SET last_index = 13", "table log, peer 1/1, index 14: missing, the last is 14")]
+    [InlineData("UPDATE coordinator.log_batch SET first_index = 11, entries = 4", "table log_batch, peer 1/1, index 11: not in its row")]
+    [InlineData("UPDATE coordinator.log_batch SET last_index = 15, entries = 4", "table log_batch, peer 1/1, index 15: not in its row")]
+    [InlineData("UPDATE coordinator.log_batch SET first_index = 13, entries = 2", "table log, peer 1/1, index 12: missing")]
+    [InlineData("UPDATE coordinator.log_batch SET last_index = 13, entries = 2", "table log, peer 1/1, index 14: missing, the last is 14")]
+    [InlineData("UPDATE coordinator.log_batch SET last_index = 78", "table log_batch, peer 1/1, index 12: its range does not fit its number of entries")]
     [InlineData("DELETE FROM coordinator.log_batch", "table log, peer 1/1, index 12: missing, the last is 14")]
     [InlineData("INSERT INTO coordinator.log SELECT * FROM coordinator.log_entry WHERE index = 13", "table log, peer 1/1, index 13: stored twice")]
-    [InlineData("INSERT INTO coordinator.log_batch SELECT group_id, peer_id, 12, 13, data FROM coordinator.log_batch", "table log, peer 1/1, index 12: stored twice")]
+    [InlineData("INSERT INTO coordinator.log_batch SELECT group_id, peer_id, 12, 13, 2, data FROM coordinator.log_batch", "table log, peer 1/1, index 12: stored twice")]
     public async Task Damage_is_named(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
