@@ -61,7 +61,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public bool IsHinted { get; private set; }
 
     /// <summary>What went wrong last, for whoever is told that no answer came. What a silo says tells more than that another one is away.</summary>
-    public string Trouble => IsRefusalRecent ? _refusal!.Value.Text : _trouble;
+    public string Trouble => IsRefusalRecent ? _refusal!.Value.Text
+        : _trouble.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: It has not answered yet."
+        : _trouble;
 
     /// <summary>The code of that, if a silo has said it; null: none answers.</summary>
     public ErrorCode? Refusal => IsRefusalRecent ? _refusal!.Value.Code : null;

@@ -178,11 +178,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     public async Task A_service_hears_that_it_leads_no_longer_while_its_own_callback_on_the_handle_blocks()
     {
         using ManualResetEventSlim gate = new();
-        WorkerScript script = new((leadership, stopping) =>
-        {
-            leadership.LostToken.Register(gate.Wait);
-            return WorkerScript.UntilToldAsync(leadership, stopping);
-        });
+        // Before the test hears of the term: on a token that is cancelled already, the service itself would block.
+        WorkerScript script = new() { Begun = term => term.Leadership.LostToken.Register(gate.Wait) };
         using IHost host = await StartAsync("blocked", script);
         Term led = await script.NextAsync();
 
