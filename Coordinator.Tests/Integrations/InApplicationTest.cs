@@ -33,7 +33,20 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         foreach (IHost instance in _instances.ToArray())
             await StopAsync(instance);
         await server.DropDatabaseAsync(Database);
-        _folder.Delete(recursive: true);
+        // A silo that its instance has not waited for ends by itself, and may still write its witness.
+        using CancellationTokenSource patience = new(Patience);
+        while (true)
+        {
+            try
+            {
+                _folder.Delete(recursive: true);
+                return;
+            }
+            catch (IOException) when (!patience.IsCancellationRequested)
+            {
+                await Task.Delay(20);
+            }
+        }
     }
 
     protected static CoordinatorClient Of(IHost instance) => instance.Services.GetRequiredService<CoordinatorClient>();
