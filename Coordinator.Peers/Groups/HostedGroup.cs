@@ -14,6 +14,8 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed class HostedGroup : IAsyncDisposable
 {
+    private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(20);
+
     private readonly HostedGroups _all;
     private readonly TimeProvider _time;
     private readonly PeerAdministrator _administrator;
@@ -87,6 +89,19 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// member that has just joined. Null: there is none now.
     /// </summary>
     public ReplicaStatus? SettledLeader() => GroupView.SettledOf(Peers.Select(peer => peer.Status));
+
+    /// <summary>Waits for a leader that has just been elected, as any request does; null: in vain.</summary>
+    public async Task<ReplicaStatus?> SettledLeaderAsync(CancellationToken cancellationToken)
+    {
+        long startedAt = _time.GetTimestamp();
+        ReplicaStatus? leader;
+        while ((leader = SettledLeader()) is null && _time.GetElapsedTime(startedAt) < Host.LeaderTimeout
+            && (Host.IsAlone || Gateway.Leader() is not null))
+        {
+            await Gateway.WaitForChangeAsync(() => SettledLeader() is not null, LookAgain, cancellationToken);
+        }
+        return leader;
+    }
 
     /// <summary>Null: the group is not led from here, or nobody has looked before.</summary>
     public int? LateJobs() => Gateway.Leader() is { } leader ? _lateJobs.Read(leader) : null;

@@ -32,7 +32,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         _group = group;
         _log = log;
         _changes = new GroupChangeDetector(group);
-        _adder = new PeerAdder(group, time, log);
+        _adder = new PeerAdder(group, log);
         _lost = new LostPeers(group, time);
     }
 

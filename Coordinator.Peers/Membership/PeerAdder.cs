@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.Raft;
-using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
@@ -12,19 +11,13 @@ namespace Coordinator.Grains;
 /// learner (rule 1). Invariant: one nonce adds one peer, however often the request is repeated and wherever an earlier try
 /// was cut short. A peer that was made and not proposed is proposed by the next leader.
 /// </summary>
-internal sealed class PeerAdder(HostedGroup group, TimeProvider time, ILogger log)
+internal sealed class PeerAdder(HostedGroup group, ILogger log)
 {
-    private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(20);
-
     /// <summary>Called by one at a time.</summary>
     public async Task<ClusterAnswer> AddAsync(GrowGroup request, CancellationToken cancellationToken)
     {
-        if (await SettledLeaderAsync(cancellationToken) is not { } leader)
-        {
-            return group.Host.IsAlone
-                ? PeerAdministrator.Refused(ErrorCode.NoQuorum, "No leader with a quorum now; nothing was begun.")
-                : PeerAdministrator.Refused(ErrorCode.NotLeader);
-        }
+        if (await group.SettledLeaderAsync(cancellationToken) is not { } leader)
+            return PeerAdministrator.NobodyLeads(group);
         GroupMembership membership = leader.Membership;
         string? earlier = LocationOf(request.Nonce, membership);
         string location = request.Silo.Length > 0 ? request.Silo
@@ -77,19 +70,6 @@ internal sealed class PeerAdder(HostedGroup group, TimeProvider time, ILogger lo
         return new ClusterAnswer { PeerId = peer.Id.Value };
     }
 
-    /// <summary>Waits for a leader that has just been elected, as any request does; null: in vain.</summary>
-    private async Task<ReplicaStatus?> SettledLeaderAsync(CancellationToken cancellationToken)
-    {
-        long startedAt = time.GetTimestamp();
-        while (group.SettledLeader() is null && time.GetElapsedTime(startedAt) < group.Host.LeaderTimeout
-            && (group.Host.IsAlone || group.Gateway.Leader() is not null))
-        {
-            await group.Gateway.WaitForChangeAsync(() => group.SettledLeader() is not null, LookAgain, cancellationToken);
-        }
-
-        return group.SettledLeader();
-    }
-
     /// <summary>
     /// Where this nonce has made a peer before; null: no silo reports any, but the database may know one.
     /// </summary>
@@ -133,13 +113,21 @@ internal sealed class PeerAdder(HostedGroup group, TimeProvider time, ILogger lo
     {
         // Making the peer may have taken long: the present membership counts.
         if (group.SettledLeader()?.Membership is not { } membership)
-            return PeerAdministrator.Refused(ErrorCode.OutcomeUnknown);
+            return NotYet(peer, ErrorText.Of(ErrorCode.NotLeader));
         if (membership.Find(peer.Id)?.StorageId == peer.StorageId)
             return new ClusterAnswer { PeerId = peer.Id.Value };
-        return peer.Id < membership.NextPeerId
-            ? PeerAdministrator.Refused(
-                ErrorCode.PeerChangeRefused,
-                $"The nonce was used before, for peer {peer.Id}, which is no peer of the group now: take another.")
-            : await ProposeAsync(peer, cancellationToken);
+        if (peer.Id < membership.NextPeerId)
+        {
+            return PeerAdministrator.Refused(
+                ErrorCode.PeerChangeRefused, $"The nonce was used before, for peer {peer.Id}, which is no peer of the group now: take another.");
+        }
+        ClusterAnswer answer = await ProposeAsync(peer, cancellationToken);
+        return answer.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Overloaded or ErrorCode.Quarantined or ErrorCode.Stopping
+            ? NotYet(peer, answer.Message)
+            : answer;
     }
+
+    /// <summary>No refusal that says that nothing was done: whoever leads proposes the peer again.</summary>
+    private static ClusterAnswer NotYet(PeerRecord peer, string why) => PeerAdministrator.Refused(
+        ErrorCode.OutcomeUnknown, $"Peer {peer.Id} was made and has not joined yet; it may by itself. Ask again with the same nonce. {why}");
 }

@@ -18,7 +18,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     private static readonly TimeSpan NewsInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly LeaderTransfer _transfer = group.TransferLeader(group.Host.LeaderTimeout);
-    private readonly PeerAdder _adder = new(group, time, log);
+    private readonly PeerAdder _adder = new(group, log);
     private readonly InstanceTable _instances = new();
     private readonly CancellationTokenSource _stopping = new();
 
@@ -79,6 +79,9 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     internal static ClusterAnswer Refused(ErrorCode code, string? message = null) =>
         new() { Error = code, Message = string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message };
 
+    internal static ClusterAnswer NobodyLeads(HostedGroup group) =>
+        group.Host.IsAlone ? Refused(ErrorCode.NoQuorum, "No leader with a quorum now; nothing was begun.") : Refused(ErrorCode.NotLeader);
+
     /// <summary>One change at a time. Once it has begun, it is finished even if the caller leaves.</summary>
     private async Task<ClusterAnswer> ChangeAsync(Func<Task<ClusterAnswer>> change, CancellationToken cancellationToken)
     {
@@ -131,11 +134,11 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
 
     private async Task<ClusterAnswer> RemoveAsync(PeerId peer)
     {
-        if (group.SettledLeader()?.Membership.ConfState.Voters is { } voters && voters.Contains(peer)
-            && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))
-        {
+        // Also while a leader is elected the check below is made: a closed link tells sooner than silence that a voter is gone.
+        if (await group.SettledLeaderAsync(_stopping.Token) is not { Membership.ConfState.Voters: var voters })
+            return NobodyLeads(group);
+        if (voters.Contains(peer) && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))
             return Refused(ErrorCode.QuorumAtRisk);
-        }
         // A leader that leaves steps down, and the others notice that only after a time-out: so it hands over first. If that
         // fails, the removal goes on all the same.
         if (group.Gateway.Leader()?.Peer == peer)

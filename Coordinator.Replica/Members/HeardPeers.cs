@@ -11,6 +11,7 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     private readonly ActivationLedger _activations = new();
     private readonly Dictionary<PeerId, long> _heardUs = [];
     private readonly Dictionary<PeerId, PeerReport> _reports = [];
+    private readonly HashSet<PeerId> _unheardSinceElection = [];
 
     public long LeadersCommitIndex { get; private set; }
 
@@ -32,15 +33,21 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     public void Heard(Envelope envelope)
     {
         _heardUs[envelope.From] = replica.NowUs;
+        _unheardSinceElection.Remove(envelope.From);
         if (envelope.From == replica.Raft.Leader)
             LeadersCommitIndex = envelope.CommitIndex;
     }
 
-    /// <summary>This replica leads: everyone who elected it has just answered.</summary>
+    /// <summary>This replica leads: each voter is taken for one that answers, until it has had the time to.</summary>
     public void Elected()
     {
+        _unheardSinceElection.Clear();
         foreach (PeerId peer in replica.Raft.Configuration.Voters.Ids())
+        {
             _heardUs[peer] = replica.NowUs;
+            if (peer != replica.Key.Peer)
+                _unheardSinceElection.Add(peer);
+        }
     }
 
     /// <summary>This replica has been activated again.</summary>
@@ -51,6 +58,9 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 
     public bool AnswersNow(PeerId peer) => peer == replica.Key.Peer
         || (HeardUs(peer) is { } heardUs && replica.NowUs - heardUs <= replica.Options.ElectionTimeoutUs);
+
+    /// <summary>It answers now, and is not only taken for one that does by a leader that has just been elected.</summary>
+    public bool IsKnownToAnswer(PeerId peer) => AnswersNow(peer) && !_unheardSinceElection.Contains(peer);
 
     /// <summary>The latest moment since which a quorum of voters has answered this replica in its term.</summary>
     public long QuorumHeardUs() => replica.Raft.Configuration.Voters.CommittedIndex(

@@ -18,7 +18,7 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
 
     public void Propose()
     {
-        if (_tickets.Count > 0 && quiescence.IsWaitingToHearOthers())
+        if (_tickets.Count > 0 && (quiescence.IsWaitingToHearOthers() || _tickets.Exists(NeedsUnheardVoters)))
             return;
         foreach (CommandTicket ticket in _tickets)
         {
@@ -46,8 +46,19 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
             if (one.ChangeCase == PeerChange.ChangeOneofCase.Promote && !HasCaughtUp(new PeerId(one.Promote)))
                 return ErrorCode.PeerNotCaughtUp;
         }
+        // A voter that is to be added empty has nothing to answer with yet; then the others have to be enough.
+        return VotersAfter(change) is not { } voters || AreMost(voters, peers.AnswersNow) ? null : ErrorCode.QuorumAtRisk;
+    }
+
+    /// <summary>A new leader can't tell a slow voter from a dead one yet. That lasts for an election time-out at most.</summary>
+    private bool NeedsUnheardVoters(CommandTicket ticket) =>
+        VotersAfter(ticket.Command.ChangePeers) is { } voters && AreMost(voters, peers.AnswersNow) && !AreMost(voters, peers.IsKnownToAnswer);
+
+    /// <summary>Null: they stay as they are, so the change puts no quorum at risk.</summary>
+    private IReadOnlyList<PeerId>? VotersAfter(ChangePeers change)
+    {
         (GroupMembership? next, _, _) = PeerChanges.Apply(replica.State.Membership, change);
-        return next is null || AnswersNow(next.ConfState.Voters) ? null : ErrorCode.QuorumAtRisk;
+        return next is null || next.ConfState.Voters.SequenceEqual(replica.State.Membership.ConfState.Voters) ? null : next.ConfState.Voters;
     }
 
     private bool HasCaughtUp(PeerId peer)
@@ -60,6 +71,5 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
         return true;
     }
 
-    /// <summary>A voter that is to be added empty has nothing to answer with yet; then the others have to be enough.</summary>
-    private bool AnswersNow(IReadOnlyList<PeerId> voters) => voters.Count(peers.AnswersNow) > voters.Count / 2;
+    private static bool AreMost(IReadOnlyList<PeerId> voters, Func<PeerId, bool> counts) => voters.Count(counts) > voters.Count / 2;
 }

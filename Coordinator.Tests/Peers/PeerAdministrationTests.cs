@@ -27,7 +27,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     public override async Task InitializeAsync()
     {
         await base.InitializeAsync();
-        await UntilAsync(() => Group.Hosted.SettledLeader() is not null);
+        await UntilAsync(() => Group.Hosted.SettledLeader() is not null && Group.Peers.All(peer => peer.Status.Service == ServiceState.Running));
     }
 
     [Fact]
@@ -69,7 +69,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         foreach (long to in new long[] { 3, 1, 2, 2 })
         {
             ClusterAnswer named = await AskAsync(Transfer(to));
-            Assert.Equal((ErrorCode.Ok, to), (named.Error, named.Group.LeaderPeerId));
+            Assert.Equal((ErrorCode.Ok, "", to), (named.Error, named.Message, named.Group?.LeaderPeerId));
         }
         ClusterAnswer any = await AskAsync(Transfer(0));
         Assert.Equal(ErrorCode.Ok, any.Error);
@@ -126,8 +126,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         await Group.Hosted.Changing.WaitAsync();
         try
         {
-            ClusterAnswer added = await new PeerAdder(Group.Hosted, TimeProvider.System, NullLogger.Instance).AddAsync(
-                Add(Guid.NewGuid(), learner: false).AddPeer, CancellationToken.None);
+            ClusterAnswer added = await AddDirectlyAsync(Guid.NewGuid(), learner: false);
             Assert.Equal((ErrorCode.Ok, 4L), (added.Error, added.PeerId));
             await UntilAsync(() => Membership() is { } now && now.ConfState.Learners.Contains(new PeerId(4)));
         }
@@ -149,8 +148,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         try
         {
             await MakeAsync(addition.Key.Peer, addition.StorageId, addition);
-            ClusterAnswer repeated = await new PeerAdder(Group.Hosted, TimeProvider.System, NullLogger.Instance).AddAsync(
-                Add(addition.Nonce, learner: true).AddPeer, CancellationToken.None);
+            ClusterAnswer repeated = await AddDirectlyAsync(addition.Nonce, learner: true);
             Assert.Equal((ErrorCode.Ok, 4L), (repeated.Error, repeated.PeerId));
         }
         finally
@@ -208,6 +206,20 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         // Until then the leader takes it for one that answers.
         await UntilAsync(() => _events.ContainsKey(FollowerSilent));
         ClusterAnswer refused = await AskAsync(Remove(other));
+
+        Assert.Equal(ErrorCode.QuorumAtRisk, refused.Error);
+        Assert.Equal(3, (await DescribeAsync()).Peers.Count);
+    }
+
+    [Fact]
+    public async Task So_is_a_removal_that_comes_while_the_leaders_successor_is_elected()
+    {
+        PeerLoop leader = Group.Find((await Group.Hosted.SettledLeaderAsync(CancellationToken.None))!.Peer)!;
+        PeerLoop other = Group.Peers.First(peer => peer != leader);
+        Stop(leader);
+        await UntilAsync(() => leader.Status.Service == ServiceState.Stopped);
+
+        ClusterAnswer refused = await RepeatAsync(() => AskAsync(Remove(other.Peer.Value)));
 
         Assert.Equal(ErrorCode.QuorumAtRisk, refused.Error);
         Assert.Equal(3, (await DescribeAsync()).Peers.Count);
@@ -294,16 +306,26 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     private async Task<GroupDescription> DescribeAsync() =>
         (await AskAsync(new ClusterRequest { Describe = new DescribeGroup() })).Group;
 
-    /// <summary>Another change may not be finished yet: then it is asked again, with the same nonce.</summary>
     private async Task<long> AddAsync(Guid nonce, bool learner = false)
+    {
+        ClusterAnswer answer = await RepeatAsync(() => AskAsync(Add(nonce, learner)));
+        Assert.Equal(ErrorCode.Ok, answer.Error);
+        return answer.PeerId;
+    }
+
+    /// <summary>For whoever has the turn to change the peers.</summary>
+    private Task<ClusterAnswer> AddDirectlyAsync(Guid nonce, bool learner) =>
+        RepeatAsync(() => new PeerAdder(Group.Hosted, NullLogger.Instance).AddAsync(Add(nonce, learner).AddPeer, CancellationToken.None));
+
+    /// <summary>Again while another change isn't finished, or the leader changes.</summary>
+    private static async Task<ClusterAnswer> RepeatAsync(Func<Task<ClusterAnswer>> ask)
     {
         using var patience = new CancellationTokenSource(Patience);
         while (true)
         {
-            ClusterAnswer answer = await AskAsync(Add(nonce, learner));
-            if (answer.Error == ErrorCode.Ok)
-                return answer.PeerId;
-            Assert.Contains(answer.Error, new[] { ErrorCode.PeerChangeInProgress, ErrorCode.NoQuorum });
+            ClusterAnswer answer = await ask();
+            if (answer.Error is not (ErrorCode.PeerChangeInProgress or ErrorCode.NoQuorum or ErrorCode.NotLeader or ErrorCode.OutcomeUnknown))
+                return answer;
             await Task.Delay(20, patience.Token);
         }
     }

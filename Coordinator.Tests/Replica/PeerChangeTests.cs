@@ -38,6 +38,42 @@ public sealed class PeerChangeTests
         Assert.Equal(ErrorCode.QuorumAtRisk, Change(peer, new PeerChange { Remove = 2 }, afterUs: new ReplicaOptions().ElectionTimeoutUs));
     }
 
+    [Theory]
+    [InlineData(true, ErrorCode.Ok)]
+    [InlineData(false, ErrorCode.QuorumAtRisk)]
+    public void A_new_leader_waits_to_hear_a_voter_that_the_quorum_needs_after_a_change(bool answers, ErrorCode outcome)
+    {
+        var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
+        peer.Elect(voter: 2);
+        Acknowledge(peer, Two);
+        long last = peer.Machine.Raft.LastIndex;
+
+        Assert.Null(Change(peer, new PeerChange { Remove = 2 }));
+        Assert.Equal(last, peer.Machine.Raft.LastIndex);
+
+        if (answers)
+            Acknowledge(peer, new PeerId(3));
+        for (int half = 0; half < 2; half++)
+        {
+            Acknowledge(peer, Two);
+            peer.Turn(afterUs: new ReplicaOptions().ElectionTimeoutUs / 2);
+        }
+        Assert.Equal(outcome, Assert.Single(peer.Completed).Answer.Result.Error);
+    }
+
+    [Theory]
+    [InlineData(false, null)]
+    [InlineData(true, ErrorCode.QuorumAtRisk)]
+    public void A_leader_that_has_heard_nobody_lately_adds_a_learner_but_no_voter(bool voter, ErrorCode? refusal)
+    {
+        var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
+        peer.Elect(voter: 2);
+        Acknowledge(peer, Two);
+        peer.Turn(afterUs: new ReplicaOptions().ElectionTimeoutUs / 2);
+
+        Assert.Equal(refusal, Change(peer, Added(voter), afterUs: new ReplicaOptions().ElectionTimeoutUs));
+    }
+
     [Fact]
     public void A_second_change_waits_for_the_first()
     {
