@@ -43,12 +43,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         set => _refusals = value;
     }
 
-    /// <summary>The last one of the server that casts no doubt on a commit; the check tells it, and takes it away.</summary>
-    public PostgresNotice? Warning
-    {
-        get => _warning;
-        set => _warning = value;
-    }
+    /// <summary>Keeps the last warning of the server that casts no doubt on a commit, until the check tells it.</summary>
+    public void KeepWarning(PostgresNotice warning) => _warning = warning;
+
+    public PostgresNotice? TakeWarning() => Interlocked.Exchange(ref _warning, null);
 
     public Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken) =>
         _refusals is { Count: > 0 } refusals

@@ -138,8 +138,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
     /// <summary>Not again while it goes on: it may come with each write.</summary>
     private void TellWarning()
     {
-        PostgresNotice? warning = _connections.Warning;
-        _connections.Warning = null;
+        PostgresNotice? warning = _connections.TakeWarning();
         if (warning is not null && warning.Routine != _warnedBy)
         {
             StorageLog.ServerWarns(_log, warning.MessageText, warning.Hint ?? "");
@@ -151,8 +150,9 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private void Apply(DatabaseHealth found)
     {
         DatabaseHealth before = _health;
-        _health = found;
+        // First: whoever sees the health finds writes refused, or accepted, as it says.
         _connections.Refusals = found.Refusals;
+        _health = found;
         bool refusalsDiffer = !found.Refusals.SequenceEqual(before.Refusals);
         if (refusalsDiffer && found.Refusals.Count > 0)
         {

@@ -42,7 +42,7 @@ internal sealed class LastServerWarning
         }
         else
         {
-            _connections.Warning = notice;
+            _connections.KeepWarning(notice);
         }
     }
 }

@@ -120,7 +120,8 @@ internal sealed class WriteStatement : IAsyncDisposable
         ),
         cut_batches AS (
             UPDATE coordinator.log_batch b SET (first_index, last_index, entries) = (
-                SELECT k.first_index, k.last_index, k.last_index - k.first_index + 1 FROM kept k WHERE k.place = b.ctid)
+                SELECT k.first_index, k.last_index, b.entries - (k.first_index - b.first_index) - (b.last_index - k.last_index)
+                FROM kept k WHERE k.place = b.ctid)
             WHERE b.ctid = ANY (ARRAY(SELECT place FROM kept))
         ),
         appended_batches AS (
