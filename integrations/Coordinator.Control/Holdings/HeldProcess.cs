@@ -22,8 +22,8 @@ internal static class HeldProcess
 
     private static readonly TimeSpan ReapInterval = TimeSpan.FromSeconds(30);
 
-    /// <summary>Within it a signal has come to its handler.</summary>
-    private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(250);
+    /// <summary>Within it a signal has come to its handler, on a busy machine too.</summary>
+    private static readonly TimeSpan SignalDelay = TimeSpan.FromSeconds(1);
 
     /// <param name="lost">Kills the command.</param>
     /// <returns>The command's exit code; null: there is no such command, and nothing was run.</returns>
@@ -67,7 +67,7 @@ internal static class HeldProcess
         }
         // What ends the command may be a signal to all, as a terminal sends it, which has not come to its handler here yet.
         if (signals.Received == 0 && !lost.IsCancellationRequested && family.StartedBy(process.Id, []).Count > 0)
-            Thread.Sleep(SignalDelay);
+            lost.WaitHandle.WaitOne(SignalDelay);
         WaitForOthers(signals, family, lost);
         signals.TakeBack();
         if (!lost.IsCancellationRequested)
