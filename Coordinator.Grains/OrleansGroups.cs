@@ -192,16 +192,9 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <summary>Makes a call that may activate a grain. A silo that stops leaves that to the others.</summary>
     internal async Task UnlessStoppingAsync(Func<Task> call)
     {
-        _calls.Begin();
-        try
-        {
-            if (!_isStopping)
-                await call();
-        }
-        finally
-        {
-            _calls.End();
-        }
+        using OpenCalls.Scope open = _calls.Open();
+        if (!_isStopping)
+            await call();
     }
 
     /// <summary>Carries a peer's message to another one, or loses it.</summary>

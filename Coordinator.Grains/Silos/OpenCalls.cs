@@ -29,6 +29,13 @@ internal sealed class OpenCalls
         }
     }
 
+    /// <summary>Counts the call from before it is made until it has ended.</summary>
+    public Scope Open()
+    {
+        Begin();
+        return new Scope(this);
+    }
+
     /// <summary>Until none is open, or for that long.</summary>
     public async Task DrainAsync(TimeSpan patience)
     {
@@ -36,5 +43,10 @@ internal sealed class OpenCalls
         lock (_gate)
             none = _count == 0 ? Task.CompletedTask : (_none ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
         await none.WaitAsync(patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public readonly struct Scope(OpenCalls calls) : IDisposable
+    {
+        public void Dispose() => calls.End();
     }
 }

@@ -107,30 +107,16 @@ internal sealed class GrainSocket : WebSocket
 
     private async Task SendCountedAsync(byte[] message)
     {
-        _calls.Begin();
-        try
-        {
-            ThrowIfEnded();
-            await _grain.SendAsync(_sent++, message).ConfigureAwait(false);
-        }
-        finally
-        {
-            _calls.End();
-        }
+        using OpenCalls.Scope call = _calls.Open();
+        ThrowIfEnded();
+        await _grain.SendAsync(_sent++, message).ConfigureAwait(false);
     }
 
     private async Task<byte[]?> ReceiveCountedAsync()
     {
-        _calls.Begin();
-        try
-        {
-            ThrowIfEnded();
-            return await _grain.ReceiveAsync(_received).ConfigureAwait(false);
-        }
-        finally
-        {
-            _calls.End();
-        }
+        using OpenCalls.Scope call = _calls.Open();
+        ThrowIfEnded();
+        return await _grain.ReceiveAsync(_received).ConfigureAwait(false);
     }
 
     private void ThrowIfEnded()
