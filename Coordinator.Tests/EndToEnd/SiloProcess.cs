@@ -58,10 +58,11 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>The folder that the build puts the silo in, beside the one of these tests.</summary>
-    public static string ProgramFolder => FolderOf("Coordinator.Silo");
+    /// <summary>Where the silo was built, unless COORDINATOR_PUBLISHED names a folder that it was published to.</summary>
+    public static string ProgramFolder =>
+        Environment.GetEnvironmentVariable("COORDINATOR_PUBLISHED") is { Length: > 0 } published ? published : FolderOf("Coordinator.Silo");
 
-    /// <inheritdoc cref="ProgramFolder"/>
+    /// <summary>The folder that the build puts a program in, beside the one of these tests.</summary>
     public static string FolderOf(string project)
     {
         DirectoryInfo own = new(AppContext.BaseDirectory);

@@ -1,10 +1,11 @@
 using Coordinator.Simulation.Bugs;
+using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>The net catches fish: every planted bug is noticed by an invariant that its page names.</summary>
 [Collection(PlantedBugRuns.Name)]
-public sealed class PlantedBugTests
+public sealed class PlantedBugTests(ITestOutputHelper output)
 {
     /// <summary>Where the seed on its page is silent, as the code has changed. Nearly every bug shows in one of so many.</summary>
     private const long SeedsMax = 50;
@@ -53,7 +54,7 @@ public sealed class PlantedBugTests
         Assert.True(problems.Count == 0, string.Join("\n\n", problems));
     }
 
-    private static void AssertNoticed(string name)
+    private void AssertNoticed(string name)
     {
         PlantedBug bug = PlantedBugs.Named(name);
         (ulong? seed, string others) = PlantedProgram.With(bug).Hunt(SeedsMax);
@@ -63,5 +64,7 @@ public sealed class PlantedBugTests
             dotnet run -c Release --project Coordinator.Simulation -- --bugs --only "{name}"
             If there is none, the invariant is blind to it, or the code is now safe without the line that the bug changes.
             """);
+        if (seed != bug.Seed)
+            output.WriteLine($"Seed {bug.Seed} shows it no longer, and the search takes time: put seed {seed} into its page.");
     }
 }
