@@ -129,9 +129,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     {
         for (int i = 0; i < 5; i++)
             await PutAsync($"key-{i}");
-        // The last put needed two of them: the third one may come later.
-        while ((await PeersAsync()).DistinctBy(one => one.LastIndex).Count() > 1)
-            await Task.Delay(20);
+        await UntilAllHaveTheLogAsync();
         await Silo.DisposeAsync();
         (long Peer, long LastIndex)[] peers = await PeersAsync();
         long left = isBehind ? peers.MinBy(one => one.LastIndex).Peer : peers.MaxBy(one => one.LastIndex).Peer;
@@ -158,6 +156,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     public async Task A_damaged_peer_is_named_and_the_others_are_a_quorum()
     {
         await PutAsync("key");
+        await UntilAllHaveTheLogAsync();
         await Silo.DisposeAsync();
         await ExecuteAsync(StoredEntries.Unpack);
         await ExecuteAsync("UPDATE coordinator.log SET stamp = stamp + 1 WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log WHERE peer_id = 2)");
@@ -194,6 +193,14 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
             UPDATE coordinator.peer SET last_index = {last}, log_checksum = {RowChecksums.Log(key, last)},
                 commit_index = {state.Commit}, checksum = {RowChecksums.State(key, row.WriteSeq, state)} WHERE peer_id = {peer};
             """);
+    }
+
+    /// <summary>A put needs two of them: the third one may come later.</summary>
+    private async Task UntilAllHaveTheLogAsync()
+    {
+        using var patience = new CancellationTokenSource(Patience);
+        while ((await PeersAsync()).DistinctBy(one => one.LastIndex).Count() > 1)
+            await Task.Delay(20, patience.Token);
     }
 
     private async Task<(long Peer, long LastIndex)[]> PeersAsync()

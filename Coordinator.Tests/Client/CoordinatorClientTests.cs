@@ -365,8 +365,12 @@ public sealed class CoordinatorClientTests
                 return 0;
             });
         }
+        // The client may notice the jump by itself, and ask.
+        TaskCompletionSource looked = new();
+        silo.Intercept = (_, _) => !looked.Task.Wait(Patience);
         time.JumpWall(TimeSpan.FromHours(1));
         Assert.True(handle.ValidUntil < time.GetUtcNow());
+        looked.SetResult();
         Assert.Equal(isKept, handle.IsHeld);
         Assert.Equal(isKept, handle.ValidUntil > time.GetUtcNow());
         Assert.Equal(!isKept, handle.LostToken.IsCancellationRequested);
@@ -401,19 +405,21 @@ public sealed class CoordinatorClientTests
     {
         using ManualResetEventSlim unblock = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        TaskCompletionSource blocked = new();
+        TaskCompletionSource blocked = new(), acquired = new();
         await using CoordinatorClient client = Connect(silo, options =>
         {
             options.SessionTtl = TimeSpan.FromSeconds(1);
             options.LoggerFactory = new RecordedLog(level =>
             {
-                if (level < LogLevel.Warning || unblock.IsSet)
+                // A slow first connection is warned of too.
+                if (level < LogLevel.Warning || !acquired.Task.IsCompleted || unblock.IsSet)
                     return;
                 blocked.TrySetResult();
                 unblock.Wait(Patience);
             });
         });
         LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        acquired.SetResult();
         TaskCompletionSource lost = new();
         using CancellationTokenRegistration registration = handle.LostToken.Register(() => lost.TrySetResult());
         silo.Break();

@@ -61,7 +61,10 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     {
         await using CoordinatorClient other = new(_silo.Address);
         await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, Patience);
+        TaskCompletionSource asked = new();
+        _silo.Intercept = (frame, _) => frame.Hello is not null && !asked.Task.Wait(Patience);
         Task<LockHandle>[] waiting = [.. Enumerable.Range(0, 20).Select(_ => _client.Locks.AcquireAsync(OfGroup1, Patience))];
+        asked.SetResult();
         await theirs.ReleaseAsync();
         long last = 0;
         foreach (Task<LockHandle> turn in waiting)

@@ -21,7 +21,8 @@ public sealed class LeaderMoveRunTests
         {
             if (frame.Command is null)
                 return false;
-            handedOn++;
+            if (frame.Command.PutConfig?.Key == "after the move")
+                handedOn++;
             return other.Look(state =>
             {
                 state.Execute(frame.Command, answer =>
@@ -42,15 +43,14 @@ public sealed class LeaderMoveRunTests
         time.Pass(1.5 * LeaderMove.Window);
         while (leader.Messages == 0)
             await PutAsync(client);
-        int before = handedOn;
         for (int i = 0; i < 10; i++)
-            await PutAsync(client);
+            await PutAsync(client, "after the move");
 
-        Assert.Equal(before, handedOn);
+        Assert.Equal(0, handedOn);
         Assert.Equal(1, leader.Accepted);
         Assert.True(held.IsHeld);
         await held.ReleaseAsync();
     }
 
-    private static Task PutAsync(CoordinatorClient client) => client.Configuration.PutAsync("k", "v").WaitAsync(Patience);
+    private static Task PutAsync(CoordinatorClient client, string key = "k") => client.Configuration.PutAsync(key, "v").WaitAsync(Patience);
 }

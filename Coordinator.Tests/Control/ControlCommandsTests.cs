@@ -776,7 +776,12 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task A_silo_can_be_called_as_it_is_told_where_to_listen()
     {
         string listen = $"http://*:{new Uri(group.Address).Port}";
-        ControlResult status = await new ControlProgram("http://127.0.0.1:1").RunAsync("status", "--url", listen);
+        using CancellationTokenSource patience = new(ServedGroup.Patience);
+        ControlResult status;
+        // 1: it has answered, and nobody leads in this moment.
+        do
+            status = await new ControlProgram("http://127.0.0.1:1").RunAsync("status", "--url", listen);
+        while (status.Code == 1 && !patience.IsCancellationRequested);
 
         Assert.Equal(0, status.Code);
         Assert.Contains("program ", status.Output, StringComparison.Ordinal);

@@ -31,7 +31,13 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.StartsWith("1 setting is changed everywhere", (await RunAsync("config", "publish", "shell/")).Output, StringComparison.Ordinal);
         Assert.Equal("6", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.Equal("Nothing is changed: the settings are so already.\n", (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
-        Assert.Contains("canary", (await RunAsync("config", "instances", "shell/")).Output, StringComparison.Ordinal);
+        using CancellationTokenSource patience = new(ServedGroup.Patience);
+        string instances;
+        // A new leader knows of an instance only when that has reported again.
+        do
+            instances = (await RunAsync("config", "instances", "shell/")).Output;
+        while (!instances.Contains("canary", StringComparison.Ordinal) && !patience.IsCancellationRequested);
+        Assert.Contains("canary", instances, StringComparison.Ordinal);
 
         // A script whose release has changed nothing takes back nobody else's.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);

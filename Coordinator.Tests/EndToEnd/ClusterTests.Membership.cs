@@ -60,7 +60,7 @@ public sealed partial class ClusterTests
     {
         await using NpgsqlConnection connection = await cluster.Home(silo).ConnectAsync();
         await using var count = new NpgsqlCommand(
-            "SELECT (SELECT count(*) FROM coordinator.peer) + (SELECT count(*) FROM coordinator.log)", connection);
+            $"SELECT (SELECT count(*) FROM coordinator.peer) + (SELECT count(*) FROM {await Postgres.StoredEntries.AllAsync(connection)})", connection);
         return (long)(await count.ExecuteScalarAsync())!;
     }
 

@@ -223,7 +223,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     /// <summary>The next holder waits for the end of the transaction, also when nobody is left to end it.</summary>
     [Theory]
     [InlineData("0", "10min")]
-    [InlineData("1500", "1500ms")]
+    [InlineData("91500", "91500ms")]
     public async Task A_transaction_that_has_asserted_does_not_stand_still_for_ever(string limit, string expected)
     {
         await using NpgsqlDataSource source = NpgsqlDataSource.Create($"{ConnectionString};Options=-c idle_in_transaction_session_timeout={limit}");

@@ -72,7 +72,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         bool wasValid = true;
         WorkerScript second = new()
         {
-            Begun = _ => wasValid = !led!.Stopping.IsCancellationRequested || led.Leadership.IsHeld,
+            // The token is cancelled by a thread, which may be late. HostedClientTests has its order, on virtual time.
+            Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(Patience),
         };
         TimeSpan ttl = TimeSpan.FromSeconds(2);
         using IHost one = await StartAsync("cut", cutOff, address: ServedGroup.AddressOf(relay), ttl: ttl);
@@ -134,8 +135,10 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         using IHost one = await StartAsync("seen", first, options: options => options.Value = "one");
         await first.NextAsync();
         using IHost other = await StartAsync("seen", second, options: options => options.Value = "two");
-        LeaderService<TestWorker> leaders = other.Services.GetRequiredService<LeaderService<TestWorker>>();
         using CancellationTokenSource patience = new(Patience);
+        while ((await group.Client.Elections.DescribeAsync("seen"))!.Waiters.Count == 0)
+            await Task.Delay(10, patience.Token);
+        LeaderService<TestWorker> leaders = other.Services.GetRequiredService<LeaderService<TestWorker>>();
         List<string> seen = [];
 
         await foreach (IReadOnlyList<Leader> now in leaders.ObserveAsync(patience.Token))

@@ -200,9 +200,12 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
         // Its options refuse it: it starts with what all others have.
         SettingsRelease refused = await Stored.ReleaseAsync("start/", [new("Shop:Items", "20")], first: "canary");
+        CoordinatorException why;
         await using (ShopApplication careful = await StartAsync("start", "canary", max: 10))
+        {
             Assert.Equal(5, careful.Shop.Items);
-        CoordinatorException why = await Assert.ThrowsAsync<CoordinatorException>(() => refused.WaitUntilAdoptedAsync().WaitAsync(Patience));
+            why = await Assert.ThrowsAsync<CoordinatorException>(() => refused.WaitUntilAdoptedAsync().WaitAsync(Patience));
+        }
         Assert.Contains("ShopOptions: At most 10 items.", why.Message, StringComparison.Ordinal);
 
         // Something else breaks at the start.
@@ -377,8 +380,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         }
 
         // On the same machine, with the same file.
-        await using ShopApplication again = await StartAsync("away", "canary", copy: copy, address: "http://127.0.0.1:1");
-        await using ShopApplication other = await StartAsync("away", copy: copy, address: "http://127.0.0.1:1");
+        await using ShopApplication again = await ShopApplication.StartAsync("away", "http://127.0.0.1:1", "canary", copy: copy);
+        await using ShopApplication other = await ShopApplication.StartAsync("away", "http://127.0.0.1:1", copy: copy);
 
         Assert.Equal((6, 5), (again.Shop.Items, other.Shop.Items));
     }
@@ -400,9 +403,16 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         .AddInMemoryCollection([new("Coordinator:Endpoints", group.Address), new("Coordinator:Labels", labels)])
         .AddCoordinator(prefix, options => options.StartTimeout = Patience).Build());
 
-    private Task<ShopApplication> StartAsync(
-        string prefix, string? labels = null, int max = 100, string? copy = null, string? address = null, int fatal = 0) =>
-        ShopApplication.StartAsync(prefix, address ?? group.Address, labels, max, copy, fatal);
+    /// <summary>Ends when the service knows of it, as a release waits only briefly for unknown ones.</summary>
+    private async Task<ShopApplication> StartAsync(
+        string prefix, string? labels = null, int max = 100, string? copy = null, string? address = null, int fatal = 0)
+    {
+        ShopApplication started = await ShopApplication.StartAsync(prefix, address ?? group.Address, labels, max, copy, fatal);
+        ClusterRequest find = new() { FindInstances = new FindInstances { Prefix = $"{prefix}/", NamesMax = 100 } };
+        await UntilAsync(async () => (await Stored.AskAboutInstancesAsync($"{prefix}/", find, CancellationToken.None))
+            .Summaries.Any(same => same.Names.Contains(started.Name)));
+        return started;
+    }
 
     /// <summary>Somebody else does something right before the first transaction.</summary>
     private sealed class BusyStore(IReleaseStore store, Func<Task> meanwhile) : IReleaseStore

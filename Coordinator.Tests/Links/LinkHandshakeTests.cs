@@ -40,7 +40,7 @@ public sealed class LinkHandshakeTests
         await LinkedCluster.UntilLinkedAsync(a, c);
         c.Links.ClusterId = Guid.NewGuid();
         cluster.Relay("a", "c").Cut();
-        await LinkedCluster.UntilAsync(() => c.Logged("yet they are two"));
+        await LinkedCluster.UntilAsync(() => c.Logged("yet they are two") && a.Events.Contains("lost c"));
         Assert.False(a.IsUp("c"));
         c.Links.ClusterId = a.Links.ClusterId;
         await LinkedCluster.UntilLinkedAsync(a, c);

@@ -106,6 +106,9 @@ internal sealed class LinkRelay : IAsyncDisposable
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     await listener.ConnectAsync(target);
                     _open[dialer] = listener;
+                    // Whoever has turned the relay meanwhile has not found this connection to cut.
+                    if (!target.Equals(Target))
+                        throw new SocketException((int)SocketError.ConnectionRefused);
                     Interlocked.Increment(ref _calls);
                     _pumps.Enqueue(PumpAsync(dialer, listener, isDialer: true));
                     _pumps.Enqueue(PumpAsync(listener, dialer, isDialer: false));

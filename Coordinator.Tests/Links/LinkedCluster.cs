@@ -35,6 +35,7 @@ internal sealed class LinkedCluster : IAsyncDisposable
         PingInterval = TimeSpan.FromMilliseconds(200),
         // No test machine stands still for so long: what a test wants to be taken for dead has less.
         DeadAfter = TimeSpan.FromMinutes(1),
+        AliveWait = TimeSpan.FromMinutes(1),
         BackoffMax = TimeSpan.FromMilliseconds(200),
     };
 

@@ -42,9 +42,13 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         long before = silos[0].Links.StatusOf("b").MessagesSent;
+        // Behind a snapshot that nobody reads they do wait.
+        cluster.Relay("a", "b").GoSilent();
+        silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         for (int i = 1; i <= 10_000; i++)
             silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
-        await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 10_000);
+        cluster.Relay("a", "b").Speak();
+        await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 10_001);
         Assert.InRange(silos[0].Links.StatusOf("b").MessagesSent - before, 1, 2_500);
     }
 
@@ -55,7 +59,7 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync();
         byte[] data = new byte[64 << 20];
         new Random(1).NextBytes(data);
-        int beats = 0, beatsBefore = 0;
+        int beats = 0, beatsBefore = 0, answered = 0;
         Envelope? arrived = null;
         silos[1].OnReceived = (_, envelope) =>
         {
@@ -63,9 +67,15 @@ public sealed class SiloLinksTests
                 (arrived, beatsBefore) = (envelope, beats);
             else
                 silos[1].Links.Send("a", EnvelopeSource.Small(1, ++beats, MessageType.HeartbeatResp));
+            // However slow the way back is: nothing more of the snapshot is read before the next beat is sent.
+            if (arrived is null && beats < 3)
+                SpinWait.SpinUntil(() => Volatile.Read(ref answered) >= beats, TimeSpan.FromMinutes(1));
         };
         silos[0].OnReceived = (_, envelope) =>
+        {
             silos[0].Links.Send("b", EnvelopeSource.Small(1, envelope.Message.Index + 1));
+            Interlocked.Increment(ref answered);
+        };
 
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, data));
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 1));

@@ -98,7 +98,8 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         Assert.True(await other.Get<IClusterMembershipService>().TryKill(Silo.Groups.Address).WaitAsync(Patience));
         await _failure.Told.Task.WaitAsync(Patience);
         // Orleans tells of it before its own status says so.
-        await UntilAsync(() => Task.FromResult(!Silo.Groups.IsReady), "it knows");
+        await UntilAsync(() => Task.FromResult(Silo.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Dead), "it knows");
+        Assert.False(Silo.Groups.IsReady);
         Assert.Contains("declared this one dead", Silo.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
         Assert.True(other.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Active);
     }

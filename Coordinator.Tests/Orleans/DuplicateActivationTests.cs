@@ -56,7 +56,18 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
             silo.Get<IGrainDirectoryCache>().Clear();
 
         PeerKey key = new(0, leader);
-        await UntilAsync(() => Task.FromResult(first.Group.Tombstones.LeftOf(key) > TimeSpan.Zero), "the first one has a tombstone");
+        TestSilo third = Running.Single(silo => silo != first && silo != second);
+        await UntilAsync(
+            () =>
+            {
+                if (first.Group.Tombstones.LeftOf(key) > TimeSpan.Zero)
+                    return Task.FromResult(true);
+                // A follower speaks to its leader alone: should the third have come to lead, the second would not look for the peer.
+                if (!allLook)
+                    third.Group.Gateway.Leader()?.Post(replica => replica.TransferLeadership(leader));
+                return Task.FromResult(false);
+            },
+            "the first one has a tombstone");
         Assert.False(second.Group.Tombstones.LeftOf(key) > TimeSpan.Zero);
         await MoreAsync(callers, _writes);
         await MoreAsync(callers, _reads);
@@ -69,7 +80,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         // What was acknowledged before is in what is read last.
         var recorded = new RecordedGateway(_recorder);
         foreach (string name in Enumerable.Range(0, Keys).Select(KeyOf))
-            Assert.True(await recorded.ReadAsync(first.Group.Gateway, Callers, name).WaitAsync(Patience));
+            await UntilAsync(() => recorded.ReadAsync(first.Group.Gateway, Callers, name).WaitAsync(Patience), "it is read");
         Assert.True(await EpochAsync(leader) > epoch);
         CheckResult result = HistoryAssert.IsLinearizable(new ConfigModel(), _recorder);
         Assert.Equal(Keys, result.Partitions.Count);

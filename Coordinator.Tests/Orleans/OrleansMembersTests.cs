@@ -59,7 +59,13 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         await PutAsync(silos[1], "of five");
 
         foreach (long peer in (long[])[1, 2])
-            await Cluster(silos[0]).RemovePeerAsync(peer).WaitAsync(Patience);
+        {
+            await AnswerAsync(async () =>
+            {
+                await Cluster(silos[0]).RemovePeerAsync(peer);
+                return true;
+            });
+        }
         await UntilWholeAsync(silos[1], (3, "c"), (4, "d"), (5, "e"));
         await UntilAsync(async () => await CountRowsAsync("a") + await CountRowsAsync("b") == 0, "nothing is left of those that have left");
         await UntilForgottenAsync(silos);

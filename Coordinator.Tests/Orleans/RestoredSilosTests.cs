@@ -109,9 +109,9 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await CheckAsync(without, "blue");
         Assert.Null(NoticeOf(without));
         // And of the database that was the first to be written, no more than the others need.
-        await DropAsync(options, "east");
         await StopAsync(with);
         await StopAsync(without);
+        await DropAsync(options, "east");
         TestSilo again = await StartAsync(options);
         Assert.Equal(begun, await again.Groups.Founded.WaitAsync(Patience));
         await CheckAsync(again, "blue");

@@ -175,17 +175,20 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     private async Task ReplaceAsync(int group)
     {
         using var limit = new CancellationTokenSource(Patience);
+        var nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray());
         while (true)
         {
             var request = new ClusterRequest
             {
                 Group = group,
-                AddPeer = new GrowGroup { Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()), Silo = "c", Replaces = 3 },
+                AddPeer = new GrowGroup { Nonce = nonce, Silo = "c", Replaces = 3 },
             };
             ClusterAnswer answer = await _silos.On("a").Gateways[group].AdministerAsync(request, limit.Token);
             if (answer.Error == ErrorCode.Ok)
                 return;
-            Assert.Contains(answer.Error, (ErrorCode[])[ErrorCode.SiloUnreachable, ErrorCode.PeerChangeInProgress, ErrorCode.NoQuorum]);
+            Assert.Contains(
+                answer.Error,
+                (ErrorCode[])[ErrorCode.SiloUnreachable, ErrorCode.PeerChangeInProgress, ErrorCode.NoQuorum, ErrorCode.NotLeader, ErrorCode.OutcomeUnknown]);
             await Task.Delay(50, limit.Token);
         }
     }

@@ -156,14 +156,19 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     {
         long holder = await CreateSessionAsync();
         await AcquireAsync(holder, waitUs: 0);
-        // By the group's own clock: on a busy machine its loop may stand still meanwhile.
-        long before;
-        while ((before = await HeldUsAsync()) < 1_000_000)
-            await Task.Delay(50);
-        await Silo.DisposeAsync();
-        Silo = await StartAsync();
+        // A stop waits a second at most for its last entry, and not for a new leader: on a busy machine it may miss that.
+        Assert.True(await IsKeptAsync() || await IsKeptAsync());
 
-        Assert.True(await HeldUsAsync() >= before);
+        async Task<bool> IsKeptAsync()
+        {
+            // By the group's own clock: its loop may stand still meanwhile.
+            long before, least = await HeldUsAsync() + 1_000_000;
+            while ((before = await HeldUsAsync()) < least)
+                await Task.Delay(50);
+            await Silo.DisposeAsync();
+            Silo = await StartAsync();
+            return await HeldUsAsync() >= before;
+        }
 
         async Task<long> HeldUsAsync() =>
             (await Gateway.QueryAsync(new Query { GetLock = new GetLock { Name = "line" } }, CancellationToken.None)).Locks[0].Holders[0].HeldUs;

@@ -61,6 +61,10 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
         PeerLoop leader = Leader();
         Assert.Null(late.Read(leader));
         await UntilAsync(() => late.Read(leader) == 1);
+        // Each look before has asked for a count: the last of them is done when this is.
+        TaskCompletionSource counted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        leader.Post(_ => counted.SetResult());
+        await counted.Task.WaitAsync(Patience);
         Assert.All(Group.Peers, peer => Assert.True(peer.Status.IsQuiesced));
 
         isAny = false;

@@ -167,7 +167,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         await using IAsyncEnumerator<WatchPage> pages =
             Gateway.WatchAsync(Config("a", 0), leave.Token).GetAsyncEnumerator();
         await NextAsync(pages);
-        Task<bool> next = pages.MoveNextAsync().AsTask();
+        Task<ErrorCode> next = EndOfAsync(pages);
 
         await leave.CancelAsync();
 
@@ -182,11 +182,11 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         await using IAsyncEnumerator<WatchPage> pages = Gateway
             .WatchAsync(Config("a", 0), _patience.Token).GetAsyncEnumerator();
         await NextAsync(pages);
-        Task<WatchPage> next = NextAsync(pages);
+        Task<ErrorCode> next = EndOfAsync(pages);
 
         await Silo.DisposeAsync();
 
-        Assert.Equal(ErrorCode.Stopping, (await next).Error);
+        Assert.Equal(ErrorCode.Stopping, await next);
         Assert.Equal(ErrorCode.Stopping, await EndOfAsync(Config("a", 0)));
         Silo = await StartAsync();
     }

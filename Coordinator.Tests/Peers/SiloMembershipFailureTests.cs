@@ -80,8 +80,8 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     {
         (string leader, string replaced) = await LeaderAndOtherAsync();
         string stays = SilosInMemory.Ids.First(silo => silo != leader && silo != replaced);
-        // Nobody hears from this leader that the old members are done with.
-        Silos.Lose = (silo, envelope) => silo == leader && envelope.Message.Entries.Any(
+        // Nobody hears from a leader that the old members are done with.
+        Silos.Lose = (_, envelope) => envelope.Message.Entries.Any(
             entry => entry is { Type: EntryType.ConfChangeV2, Data.IsEmpty: true });
         Assert.Equal(4, await AddAsync(leader, "d", replaces: PeerOf(replaced).Peer.Value, _nonce));
         await UntilAsync(
@@ -197,10 +197,10 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         Silos.Swallow = (_, _, _) => null;
     }
 
-    /// <summary>From the middle of a request: nobody can wait for its end there.</summary>
+    /// <summary>From the middle of a request: its links are cut at once, but nobody can wait for its end there.</summary>
     private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer answer)
     {
-        killed ??= Task.Run(() => Silos.StopAsync(silo));
+        killed ??= Silos.StopAsync(silo);
         return answer;
     }
 

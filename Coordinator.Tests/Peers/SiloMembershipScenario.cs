@@ -173,8 +173,8 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
     {
         await using NpgsqlConnection connection = await server.ConnectAsync(await Silos.DatabaseOfAsync(silo));
         await using var command = new NpgsqlCommand(
-            """
-            SELECT DISTINCT peer_id FROM (SELECT peer_id FROM coordinator.peer UNION ALL SELECT peer_id FROM coordinator.log
+            $"""
+            SELECT DISTINCT peer_id FROM (SELECT peer_id FROM coordinator.peer UNION ALL SELECT peer_id FROM {await StoredEntries.AllAsync(connection)}
                 UNION ALL SELECT peer_id FROM coordinator.snapshot_chunk) AS stored ORDER BY peer_id
             """,
             connection);

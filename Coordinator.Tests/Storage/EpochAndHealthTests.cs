@@ -31,6 +31,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
         await ActivateAsync(database);
         await database.ReadEpochsAsync();
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check, which passes the proxy too");
         long answered = proxy.AnsweredBytes;
 
         // The first question's SELECT has been executed, its answer is on its way, when another activation takes over.
@@ -166,7 +167,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [Fact]
     public async Task An_old_snapshot_in_the_database_raises_an_alarm_while_it_lasts()
     {
-        PeerDatabase database = await OpenBootstrappedAsync(
+        PeerDatabase database = await OpenAsync(
             Options() with { CheckInterval = Often, SnapshotAgeAlarm = TimeSpan.FromMilliseconds(100) });
         var alarms = new ConcurrentQueue<bool>();
         database.HealthChanged += health =>
@@ -211,8 +212,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
             "the alarm");
 
         await ExecuteAsync("DELETE FROM public.held");
-        await UntilAsync(() => Task.FromResult(!database.Health.SnapshotAlarm), "the alarm's end");
-        Assert.Null(database.Health.OldestSnapshotAge);
+        await UntilAsync(() => Task.FromResult(database.Health is { SnapshotAlarm: false, OldestSnapshotAge: null }), "the alarm's end");
     }
 
     [Fact]

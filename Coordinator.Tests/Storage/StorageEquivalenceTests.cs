@@ -87,6 +87,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
                 ReconnectDelayMin = TimeSpan.FromMilliseconds(1),
                 ReconnectDelayMax = TimeSpan.FromMilliseconds(5),
             });
+            await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check, which passes the proxy too");
             clients.Add(new ScriptClient(name, database, proxy));
         }
         return [.. clients];

@@ -148,9 +148,12 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         LoadedPeer peer = await ActivateAsync(database);
         time.Asked.Clear();
         string data = new('x', 1 << 20);
-        await database.WriteAsync(Write(peer, 1, null, [.. Enumerable.Range(11, 8).Select(index => Entry(index, data: data))]));
+        TimeSpan least = Options().WriteTimeout + TimeSpan.FromSeconds(8 / 2);
+        // One that is done before anybody waits for it asks for no time.
+        for (int write = 1; write <= 3 && !time.Asked.Any(asked => asked >= least); write++)
+            await database.WriteAsync(Write(peer, write, null, [.. Enumerable.Range(3 + (8 * write), 8).Select(index => Entry(index, data: data))]));
 
-        Assert.True(time.Asked.Max() >= Options().WriteTimeout + TimeSpan.FromSeconds(8 / 2));
+        Assert.True(time.Asked.Max() >= least);
     }
 
     [Fact]

@@ -5,8 +5,13 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Telemetry;
 
+/// <summary>Alone: of several web hosts in a process only the latest one's requests are told.</summary>
+[Collection(Name)]
+[CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class MetricsReaderTests : IDisposable
 {
+    private const string Name = "The metrics of the process";
+
     private readonly Meter _meter = new($"test {Guid.NewGuid()}");
 
     public void Dispose() => _meter.Dispose();

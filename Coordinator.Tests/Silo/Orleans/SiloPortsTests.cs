@@ -72,7 +72,8 @@ public sealed class SiloPortsTests : IDisposable
         ports.EndTurn();
         Assert.False(ports.TryOthers());
         stranger.Dispose();
-        Assert.True(ports.TryOthers());
+        // A process that another test starts has the socket too, for a moment.
+        await WireConnectionTests.WaitUntilAsync(ports.TryOthers);
         Assert.Equal(taken, isSilo ? ports.Silo : ports.Gateway);
     }
 

@@ -194,8 +194,9 @@ public sealed class WireWatchTests : IAsyncLifetime
             asked = watches.Asked;
             await Task.Delay(100);
         }
-        await client.SendAsync(WireConnectionTests.KeepAlive(3, session));
-        await WireConnectionTests.WaitUntilAsync(() => _silo.Group.Watchers == 1);
+        await client.SendAsync(WireConnectionTests.KeepAlive(3, session), WireConnectionTests.Get(4));
+        // The silo has come to the request behind it: the answer waits.
+        await WireConnectionTests.WaitUntilAsync(() => _silo.Group.Asked.Any(query => query.GetConfig is not null));
 
         // What was sent before it is on its way. Of the megabyte that waits in the outbox, at most a message or two is.
         int pages = 0;
