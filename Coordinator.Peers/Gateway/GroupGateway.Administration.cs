@@ -42,7 +42,8 @@ public partial class GroupGateway
                 : await AdministerHereAsync(request, abandoned);
         }
         while (!origin.IsForwarded && await IsForAnotherAsync(leader, answer.Error, LocateLeader, abandoned));
-        return answer;
+        // As for a command: that nobody leads here says nothing of the quorum, and the silo that has asked looks on.
+        return origin.IsForwarded && leader is null && answer.Error == ErrorCode.NoQuorum ? PeerAdministrator.Refused(ErrorCode.NotLeader) : answer;
     }
 
     private async Task<ClusterAnswer> AdministerHereAsync(ClusterRequest request, CancellationToken abandoned)

@@ -203,6 +203,22 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task A_silo_that_knows_no_leader_leaves_an_operators_request_to_the_one_that_forwarded_it()
+    {
+        await _silos.StartAsync(SilosInMemory.Ids);
+        await OneClusterAsync();
+        await _silos.StopAsync("a", "b");
+        using var patience = new CancellationTokenSource(Patience);
+        while (_silos["c"].Gateway.IsReady || _silos["c"].Gateway.Leader() is not null)
+            await Task.Delay(20, patience.Token);
+
+        ForwardedAnswer answer = await _silos["c"].AnswerAsync(
+            new ForwardedRequest { Cluster = new ClusterRequest { TransferLeadership = new TransferLeadership() } }, patience.Token);
+
+        Assert.Equal(ErrorCode.NotLeader, answer.Cluster.Error);
+    }
+
+    [Fact]
     public async Task A_message_of_a_peer_that_comes_from_another_silo_is_dropped()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
