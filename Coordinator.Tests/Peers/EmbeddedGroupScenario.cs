@@ -68,7 +68,13 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
         return SiloGroups.StartAsync(options, TimeProvider.System, Logs, CancellationToken.None);
     }
 
-    private protected PeerLoop Leader() => Group.Peers.Single(peer => peer.Peer.Value == Gateway.GetStatus().LeaderId);
+    /// <summary>Whoever has just answered may lead no more, and the next one not yet.</summary>
+    private protected PeerLoop Leader()
+    {
+        PeerLoop? leader = null;
+        Assert.True(SpinWait.SpinUntil(() => (leader = Gateway.Leader()) is not null, Patience));
+        return leader!;
+    }
 
     private protected void StopLeader() => Stop(Leader());
 

@@ -278,9 +278,13 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     {
         PeerLoop before = Leader();
         PeerId to = Group.Peers.First(peer => peer != before).Peer;
-        before.Post(replica => replica.TransferLeadership(to));
-        while (Gateway.GetStatus().LeaderId == before.Peer.Value)
+        // A leader gives up a transfer that takes an election time-out.
+        do
+        {
+            before.Post(replica => replica.TransferLeadership(to));
             await Task.Delay(10, _patience.Token);
+        }
+        while (Gateway.GetStatus().LeaderId == before.Peer.Value);
     }
 
     private async Task<long> WriteAsync(string key, byte[]? value = null)

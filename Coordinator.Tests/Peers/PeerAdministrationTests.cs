@@ -214,7 +214,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     [Fact]
     public async Task So_is_a_removal_that_comes_while_the_leaders_successor_is_elected()
     {
-        PeerLoop leader = Group.Find((await Group.Hosted.SettledLeaderAsync(CancellationToken.None))!.Peer)!;
+        PeerLoop leader = Leader();
         PeerLoop other = Group.Peers.First(peer => peer != leader);
         Stop(leader);
         await UntilAsync(() => leader.Status.Service == ServiceState.Stopped);

@@ -180,7 +180,7 @@ internal sealed class SilosInMemory(PostgresServer server)
             _told[own] = facts;
             foreach ((string silo, SiloGroups other) in _up)
             {
-                if (silo == own)
+                if (silo == own || !_up.ContainsKey(own))
                     continue;
                 other.FactsReceived(own, facts);
                 // It was stopped meanwhile: nothing comes over a link after its end.

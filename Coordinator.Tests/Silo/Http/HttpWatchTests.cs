@@ -292,9 +292,11 @@ public sealed class HttpWatchTests : IAsyncLifetime
 
         readers[0].Dispose();
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
-        HttpAnswer head = await _silo.SendAsync("HEAD", Path);
-        for (int i = 0; i < 200 && head.Status != HttpStatusCode.OK; i++)
-            head = await _silo.SendAsync("HEAD", Path);
+        // Its place is free a moment after its watch has ended.
+        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        HttpAnswer head;
+        while ((head = await _silo.SendAsync("HEAD", Path)).Status == HttpStatusCode.TooManyRequests)
+            await Task.Delay(5, patience.Token);
         Assert.Equal(HttpStatusCode.OK, head.Status);
         foreach (EventReader reader in readers)
             reader.Dispose();

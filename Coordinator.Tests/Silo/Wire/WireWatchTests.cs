@@ -58,7 +58,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 0; i < 50; i++)
         {
-            await client.SendAsync(Config(1), Config(2), Config(3));
+            // Of another key each time: with those that are still ending, watchers of one key may be enough to share a watch.
+            await client.SendAsync(Config(1, $"k{i}"), Config(2, $"k{i}"), Config(3, $"k{i}"));
             for (int page = 0; page < 3; page++)
                 Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.WatchPage.Error);
             await client.SendAsync(Abandon(1), Abandon(2), Abandon(3));
@@ -82,7 +83,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
 
         await client.SendAsync(Abandon(2), Config(6));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 4);
+        // The abandoned one has freed its place at once, and is disposed of a moment later.
+        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 4 && watches.Open == 3);
         Assert.Equal(ErrorCode.TooManyWatches, (await client.AskAsync(Config(7))).WatchPage.Error);
         Assert.Equal(3, watches.Open);
     }
@@ -273,8 +275,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         options.PingTimeout = pingTimeout;
     });
 
-    private static ClientFrame Config(long correlationId) =>
-        new() { CorrelationId = correlationId, Watch = new Watch { Config = new WatchConfig { Key = "k" } } };
+    private static ClientFrame Config(long correlationId, string key = "k") =>
+        new() { CorrelationId = correlationId, Watch = new Watch { Config = new WatchConfig { Key = key } } };
 
     private static ClientFrame Abandon(long correlationId) => new() { CorrelationId = correlationId, Abandon = new Abandon() };
 }
