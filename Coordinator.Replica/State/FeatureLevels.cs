@@ -74,14 +74,20 @@ public static class FeatureLevels
     /// <summary>A database keeps entries that were written together in one row.</summary>
     public const int LogBatches = 10;
 
+    /// <summary>
+    /// A waiting acquire occupies no place in its session's request window, and a command on a grant is checked against
+    /// that grant's token.
+    /// </summary>
+    public const int DetachedWaits = 11;
+
     /// <summary>The highest that this program knows.</summary>
-    public const int Known = ReleasesAlwaysPass;
+    public const int Known = DetachedWaits;
 
     /// <summary>
     /// What the release before this one knows: it serves a group up to there, and a database that has taken no step of a
     /// higher level.
     /// </summary>
-    public const int KnownBefore = HoldsApart;
+    public const int KnownBefore = ReleasesAlwaysPass;
 
     /// <summary>The level from which on a group applies the operation.</summary>
     public static int Required(Command.OperationOneofCase operation) => operation switch
