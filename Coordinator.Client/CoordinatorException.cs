@@ -15,8 +15,8 @@ public class CoordinatorException : Exception
 }
 
 /// <summary>
-/// A write was sent and no answer came in time: it may or may not have happened, now or never. Read what it wrote
-/// before repeating it. It will not happen late: the client's next write in the session shuts the door behind it.
+/// A write was sent, and no response arrived in time. The write may or may not have been applied. It is never applied
+/// after a later request of the same client to the same group, so a linearizable read shows the final outcome.
 /// </summary>
 public sealed class CoordinatorOutcomeUnknownException(string message)
     : CoordinatorException(ErrorCode.OutcomeUnknown, message);

@@ -11,17 +11,16 @@ namespace Coordinator.Client;
 /// </summary>
 public class ReaderWriterLockHandle : HoldingHandle
 {
-    private volatile bool _isShared;
-
-    internal ReaderWriterLockHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding) =>
-        _isShared = holding.IsShared;
+    internal ReaderWriterLockHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
+    {
+    }
 
     protected ReaderWriterLockHandle()
     {
     }
 
-    /// <summary>Others may read at the same time.</summary>
-    public virtual bool IsShared => _isShared;
+    /// <summary>Gets a value that indicates whether other callers can hold a read lock at the same time.</summary>
+    public virtual bool IsShared => Holding is { IsShared: true };
 
     /// <summary>
     /// Makes the read lock a write lock, once all other readers have left; it goes before all who wait for the lock.
@@ -49,17 +48,20 @@ public class ReaderWriterLockHandle : HoldingHandle
         await UpgradeHoldingAsync(wait, cancellationToken).ConfigureAwait(false);
 
     /// <summary>
-    /// Makes the write lock a read lock, without letting go of it; an upgradeable one if it was that before its upgrade. The token
-    /// stays.
+    /// Converts the write lock to a read lock without releasing it. The fencing token does not change. A lock that was
+    /// upgradeable before its upgrade is upgradeable again.
     /// </summary>
-    /// <exception cref="CoordinatorException">It is not held any more.</exception>
-    /// <exception cref="CoordinatorOutcomeUnknownException">It is held still, but perhaps shared.</exception>
+    /// <remarks>
+    /// Stop writing before you call this method. Cancellation and timeouts end only the wait: the handle is
+    /// <see cref="IsShared">shared</see> once the downgrade has started, and the client completes it in the background.
+    /// </remarks>
+    /// <exception cref="CoordinatorException">The lock is no longer held.</exception>
+    /// <exception cref="CoordinatorOutcomeUnknownException">The cluster did not confirm the downgrade in time.</exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task DowngradeAsync(CancellationToken cancellationToken = default)
     {
         Command command = new() { DowngradeLock = Holding.ToDowngradeLock() };
         await Runtime.ExecuteAsync(new HoldingOperation(Holding, command), cancellationToken).ConfigureAwait(false);
-        _isShared = true;
     }
 
     private async Task<bool> UpgradeHoldingAsync(TimeSpan wait, CancellationToken cancellationToken)
@@ -67,9 +69,6 @@ public class ReaderWriterLockHandle : HoldingHandle
         Acquires.CheckWait(wait);
         Completion completion =
             await Runtime.RunAsync(new AcquireOperation(Holding, wait), cancellationToken).ConfigureAwait(false);
-        if (completion is not Completion.Acquired)
-            return false;
-        _isShared = false;
-        return true;
+        return completion is Completion.Acquired;
     }
 }

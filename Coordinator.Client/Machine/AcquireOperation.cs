@@ -53,8 +53,11 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
     public CancelOperation? Cancel { get; set; }
 
-    /// <summary>It waits, and the cluster was told that the client does not ask for it again.</summary>
-    public bool IsLeftBehind => !IsResolved && Slot is { IsClosed: true };
+    /// <summary>
+    /// Whether the wait has left its session's <see cref="RequestWindow"/>. The cluster then knows it only while it is
+    /// queued or granted, and stores no other result.
+    /// </summary>
+    public bool IsDetached => Slot is { IsClosed: true };
 
     /// <summary>The log's word is known.</summary>
     public bool IsResolved { get; set; }

@@ -72,6 +72,8 @@ internal sealed partial class ClientMachine
         if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
             return;
         _open.OffWire(command);
+        if (!ErrorRules.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
+            command.Session!.Window.OnAnswered(command.Slot!);
         if (ErrorRules.IsTransient(result.Error))
         {
             OnTransientRefusal(command, result.Error, answer.Message, answer.LeaderHint);
@@ -99,7 +101,7 @@ internal sealed partial class ClientMachine
             case AcquireOperation or CancelOperation or ReleaseOperation or HoldingOperation or MarkOperation:
                 _holdings.OnAnswer(command, answer, result);
                 break;
-            case TakeBackOperation:
+            case RevokeOperation:
                 _open.Close(command);
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
@@ -110,7 +112,12 @@ internal sealed partial class ClientMachine
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
                 _callers.Complete(command, new Completion.OutcomeUnknown(
                     "The instances that run with these settings don't agree to the change now. It was sent before, and may have been done then."));
-                _open.Close(command);
+                _open.CloseInDoubt(command);
+                break;
+            // A server can reject a repeat without consulting the log, while an earlier copy is still in transit.
+            case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
+                _callers.Complete(command, new Completion.Answered(answer, session.Id));
+                _open.CloseInDoubt(command);
                 break;
             default:
                 _callers.Complete(command, new Completion.Answered(answer, session.Id));

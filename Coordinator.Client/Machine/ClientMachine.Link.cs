@@ -13,12 +13,15 @@ internal sealed partial class ClientMachine
     public void Connected(int number, ClientInstant now)
     {
         Advance(now);
-        if (_move.IsOpening(number) && HasToStay)
-            _move.Decline();
-        else if (_move.IsOpening(number))
-            MoveToLeader();
+        if (_move.IsOpening(number))
+        {
+            _move.OnConnected();
+            _open.AddBarrier(_move);
+        }
         else
+        {
             _link.Greet(number);
+        }
         Work();
     }
 
@@ -79,11 +82,27 @@ internal sealed partial class ClientMachine
         operation is StreamOperation { Caller: not null } or ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true }
         || (operation is AcquireOperation { FirstSent: { } sent } && _clock.Monotonic - sent.Monotonic > TimeSpan.FromSeconds(1)));
 
-    private void MoveToLeader()
+    /// <summary>
+    /// Switches to the new connection once no transaction is in flight on the old one. The cluster returns the results
+    /// of a transaction's operations only once, so a repeat on the new connection would not have them (rule 14).
+    /// </summary>
+    private void ContinueMove()
     {
-        LeaveLink();
-        _move.Finish();
+        if (_move.IsConnected && HasToStay)
+        {
+            _move.Decline();
+        }
+        else if (_move.IsConnected && !_open.All.Any(IsTransactionInFlight))
+        {
+            LeaveLink();
+            _move.Finish();
+        }
+        if (!_move.IsConnected)
+            _open.RemoveBarrier(_move);
     }
+
+    private static bool IsTransactionInFlight(Operation operation) =>
+        operation is WriteOperation { IsOnWire: true, Kind: Command.OperationOneofCase.Transaction };
 
     private void CheckLink()
     {

@@ -69,10 +69,7 @@ internal sealed partial class ClientMachine
         long[] unreceived = FindUnreceived(session);
         Lose(session, reason, isOverInLog: false);
         foreach (long acquire in unreceived)
-        {
-            TakeBackOperation takeBack = new(acquire) { Id = _open.NewId() };
-            _open.Add(takeBack, session);
-        }
+            _open.Revoke(session, acquire);
         session.IsToBeEnded = !isToExpire;
         EndOnceAllIsSaid(session);
     }
@@ -120,8 +117,12 @@ internal sealed partial class ClientMachine
         {
             if (operation is not CommandOperation command || command.Session != session)
                 continue;
-            if (isOverInLog || command is not ReleaseOperation { Holding.Result: not null })
-                EndWithSession(command);
+            if (!isOverInLog && command is RevokeOperation or ReleaseOperation { Holding.Result: not null })
+                continue;
+            // The session may live on in the log, where a late copy could overwrite a write of the next session.
+            if (!isOverInLog && command is WriteOperation { Sends: > 0 })
+                _open.Revoke(session, command.Slot!.RequestId);
+            EndWithSession(command);
         }
         while (session.Holdings.First is { } node)
             _holdings.Drop(node.Value);
@@ -132,6 +133,9 @@ internal sealed partial class ClientMachine
     {
         switch (operation)
         {
+            case WriteOperation { Sends: 0, Caller: not null } when !IsStopping:
+                _open.SendInNextSession(operation);
+                break;
             case WriteOperation:
                 _callers.Complete(operation, new Completion.OutcomeUnknown(
                     "The session was lost while the write was open: it may or may not have happened."));

@@ -35,7 +35,7 @@ internal sealed partial class ClientMachine
     /// </summary>
     private void LetWaitGiveWay()
     {
-        AcquireOperation[] waits = [.. _open.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true, IsLeftBehind: false })];
+        AcquireOperation[] waits = [.. _open.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
         if (waits.Length < CrowdingWaitsMin)
             return;
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
@@ -47,14 +47,13 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// The log has not executed it, as it keeps too many results of the session: those from the lowest id on that is open here. So no long wait
-    /// holds them back any more, and the repeat says how far the answers are known by now.
+    /// The log has not executed the command, because it stores too many results of the session. The repeat confirms all
+    /// responses that have arrived since, which makes room.
     /// </summary>
     private void OnFullTable(CommandOperation command)
     {
-        Session session = command.Session!;
-        LeaveWaitsBehind(session);
-        long answeredBelow = session.AnsweredBelow;
+        // The window may have passed a detached wait, and a command cannot confirm its own response.
+        long answeredBelow = Math.Min(command.Session!.Window.AnsweredBelow, command.Slot!.RequestId);
         if (command.Frame!.Command.AnsweredBelow < answeredBelow)
         {
             // The one that was sent may still be read by another thread.
@@ -66,28 +65,12 @@ internal sealed partial class ClientMachine
         // a higher id. So it is over: asked for again under a new one, or, of a wait that is cancelled, not at all.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
             _holdings.OnCancelAnswer(cancel, new CommandResult { Outcome = Outcome.Cancelled });
-        else if (command.Slot!.RequestId != answeredBelow)
+        else if (command.Slot.RequestId != answeredBelow)
             return;
         else if (command is not AcquireOperation acquire)
             _open.Reissue(command);
         else if (acquire is { Caller: not null, Cancel: null })
             _holdings.AskAnew(acquire);
-    }
-
-    /// <summary>
-    /// Where no other session can take over, or this one is full, long waits must not hold back the answered ids for ever. They go on in
-    /// the log, and on this connection their answers come as ever. Only a repeat is refused then: a cancel finds out what has become of such a wait.
-    /// </summary>
-    private void LeaveWaitsBehind(Session session)
-    {
-        foreach (Operation operation in _open.All)
-        {
-            if (operation is AcquireOperation { IsTry: false, IsOnWire: true, Slot: { } slot } acquire && acquire.Session == session
-                && Session.IsLong(slot, _clock.Monotonic))
-            {
-                slot.IsClosed = true;
-            }
-        }
     }
 
     /// <summary>The silo could not make sense of a frame, or of the connection.</summary>
@@ -129,7 +112,9 @@ internal sealed partial class ClientMachine
         _callers.Complete(operation, new Completion.Refused(failure.Code, failure.Message));
         if (operation is QueryOperation query)
             _holdings.OnRefused(query);
-        if (operation is not AcquireOperation acquire)
+        if (operation is WriteOperation { Sends: > 1 })
+            _open.CloseInDoubt(operation);
+        else if (operation is not AcquireOperation acquire)
             _open.Close(operation);
         // An earlier sending may have been understood, and wait in the log.
         else if (acquire.Sends > 1 || acquire.Cancel is not null)
@@ -151,7 +136,10 @@ internal sealed partial class ClientMachine
             _callers.Complete(operation, operation.Sends > 1
                 ? new Completion.OutcomeUnknown("The write is too large for this silo. Another one may have done it.")
                 : new Completion.Refused(failure.Code, failure.Message));
-            _open.Close(operation);
+            if (operation.Sends > 1)
+                _open.CloseInDoubt(operation);
+            else
+                _open.Close(operation);
         }
     }
 }

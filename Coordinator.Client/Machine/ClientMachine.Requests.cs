@@ -124,6 +124,8 @@ internal sealed partial class ClientMachine
                 $"{trouble} The write was sent: it may or may not have happened."),
             ClusterOperation { Sends: > 0, IsChange: true } => new Completion.OutcomeUnknown(
                 $"{trouble} The change was sent: it may or may not have happened. It is safe to repeat."),
+            HoldingOperation { IsDowngrade: true } => new Completion.OutcomeUnknown(
+                $"{trouble} The lock counts as shared, and the client completes the downgrade in the background."),
             HoldingOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
                 new Completion.OutcomeUnknown($"{trouble} The request was sent: it may or may not have been done."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new Completion.Released(),
@@ -143,6 +145,8 @@ internal sealed partial class ClientMachine
             // Goes on until answered: the name should not stay taken until the end of the session.
             case ReleaseOperation:
             case ReleaseLeaseOperation:
+            // The handle already counts as shared.
+            case HoldingOperation { IsDowngrade: true }:
             // What it may have been granted is given back, as soon as that is known.
             case AcquireLeaseOperation { Sends: > 0 }:
                 _open.Arm(operation);

@@ -10,13 +10,6 @@ internal sealed partial class ClientMachine
     {
         if (_open.Unsent.Count == 0 || IsStopping)
             return;
-        if (_sessions.Current is { Phase: SessionPhase.Open } current && current.IsPinned(_clock.Monotonic))
-        {
-            if (_options.IsSingleSession)
-                LeaveWaitsBehind(current);
-            else
-                _holdings.DrainCurrent();
-        }
         Session session = _sessions.Current ?? _sessions.Begin(_open.NewId());
         if (session is { Phase: SessionPhase.Opening, IsCreateOnWire: false } && _clock.Monotonic >= session.CreateRetryAt)
             SendCreate(session);
@@ -69,7 +62,7 @@ internal sealed partial class ClientMachine
         _sessions.End(session);
         _effects.Log(new ClientEvent.SessionRefused(code, message));
         Completion.Refused refused = new(code, $"The client could not open a session: {message}", quota);
-        if (!_sessions.ReturnToFormer(_clock.Monotonic))
+        if (!_sessions.ReturnToFormer())
         {
             RefuseUnsent(refused);
             return;
@@ -100,7 +93,7 @@ internal sealed partial class ClientMachine
 
     private void SendUnsent()
     {
-        while (_open.FirstUnsent is { } operation && _sessions.Current is { Phase: SessionPhase.Open, HasRoom: true } session)
+        while (_open.FirstUnsent is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
         {
             _open.Dequeue(operation);
             if (operation is OpenSessionOperation)
@@ -119,15 +112,15 @@ internal sealed partial class ClientMachine
         }
     }
 
-    /// <summary>Where it belongs, which may be a session that another has taken over from, as far as that one has room.</summary>
+    /// <summary>Selects the session of an operation, which can be a draining one.</summary>
     private Session SessionOf(CommandOperation operation, Session current) => operation switch
     {
-        // Only who holds a lock already can enter it once more.
+        // Only the session that holds a lock can enter it again. Any other session would wait for this client's own hold.
         AcquireOperation acquire when acquire.FindHeld(holding => holding.Session == current) is null =>
-            acquire.FindHeld(holding => holding.Session.HasRoom)?.Session ?? current,
+            acquire.FindHeld(holding => holding.Session.IsAlive)?.Session ?? current,
         // All keys in one session: each that has any lasts as long as the client.
         WriteOperation { BindsKeys: true } =>
-            _sessions.Find(session => session is { IsAlive: true, HasKeys: true, HasRoom: true }) ?? current,
+            _sessions.Find(session => session is { IsAlive: true, HasKeys: true }) ?? current,
         _ => current,
     };
 

@@ -29,7 +29,7 @@ internal sealed partial class ClientMachine
         {
             _callers.Complete(operation, new Completion.Stopped());
             // No session's end gives back a lease, nor tells how the run of a job ended.
-            if (operation is not (EndSessionOperation or TakeBackOperation or ReleaseOperation or ReleaseLeaseOperation or AcquireLeaseOperation { Sends: > 0 }))
+            if (operation is not (EndSessionOperation or RevokeOperation or ReleaseOperation or ReleaseLeaseOperation or AcquireLeaseOperation { Sends: > 0 }))
                 _open.Close(operation);
         }
         while (_open.FirstUnsent is { } unsent)

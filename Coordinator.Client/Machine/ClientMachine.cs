@@ -94,9 +94,11 @@ internal sealed partial class ClientMachine
         RefuseWithoutSession();
         if (_link.IsIdle && IsLinkNeeded)
             _link.Connect();
+        ContinueMove();
         if (!_link.IsReady)
             return;
         _keepAlives.SendDue();
+        _open.SendUnblocked();
         _leases.SendDueRenewals();
         AskForQuorum();
         OpenSessionIfNeeded();

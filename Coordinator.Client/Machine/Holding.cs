@@ -14,6 +14,7 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 {
     private volatile Grant _grant = new(0, []);
     private volatile bool _isLeftToExpire;
+    private volatile bool _isShared = request.IsShared;
 
     public Session Session { get; } = session;
 
@@ -42,7 +43,15 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 
     public long Token => _grant.Token;
 
-    public bool IsShared { get; set; } = request.IsShared;
+    /// <summary>Whether the holder may only read. True from the start of a downgrade. The handle reads it on any thread.</summary>
+    public bool IsShared
+    {
+        get => _isShared;
+        set => _isShared = value;
+    }
+
+    /// <summary>The latest downgrade that the cluster has not confirmed, or null.</summary>
+    public HoldingOperation? Downgrade { get; set; }
 
     /// <summary>How long the cluster is certain to leave it, apart from its session; null without a maximum.</summary>
     public SessionLifetime? Lifetime { get; set; }
@@ -113,5 +122,5 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     };
 
     /// <summary>Others who are told that it is exclusive go on being told so.</summary>
-    public DowngradeLock ToDowngradeLock() => new() { Name = Name, AcquireRequestId = RequestId };
+    public DowngradeLock ToDowngradeLock() => new() { Name = Name, Token = Token, AcquireRequestId = RequestId };
 }

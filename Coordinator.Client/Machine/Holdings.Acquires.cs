@@ -75,6 +75,7 @@ internal sealed partial class Holdings
             open.Enqueue(acquire);
             return;
         }
+        AwaitDowngrade(shared);
         // In no other session than that of what it upgrades.
         open.Assign(acquire, shared.Session);
         SetWaitLimits(acquire);
@@ -174,7 +175,7 @@ internal sealed partial class Holdings
             OnGranted(acquire, result);
             return;
         }
-        if (result.Error == ErrorCode.RequestIdStale && acquire.IsLeftBehind)
+        if (result.Error == ErrorCode.RequestIdStale && acquire.IsDetached)
         {
             if (acquire.Cancel is null)
                 BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);

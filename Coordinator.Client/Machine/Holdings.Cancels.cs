@@ -49,10 +49,11 @@ internal sealed partial class Holdings
         bool isGrant = hasOutcome && result.Outcome == Outcome.Granted && !cancel.ReleaseIfGranted;
         if (acquire.IsResolved)
         {
-            EndUnclaimed(cancel, isFound: hasOutcome);
+            // For a detached acquire, the cluster does not store that an earlier copy of this cancel released the grant.
+            EndUnclaimed(cancel, isFound: hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting));
             return;
         }
-        bool isOver = hasOutcome || (acquire.IsLeftBehind && result.Error == ErrorCode.NotWaiting);
+        bool isOver = hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting);
         if (!isOver)
         {
             // Neither wait nor holding, yet the acquire has no answer: it has still to reach the log, and would then
@@ -66,9 +67,9 @@ internal sealed partial class Holdings
         {
             OnGranted(acquire, result);
         }
-        else if (acquire is { IsLeftBehind: true, Caller: not null } && acquire.WaitEnd > clock.Monotonic)
+        else if (acquire is { IsDetached: true, Caller: not null } && acquire.WaitEnd > clock.Monotonic)
         {
-            // Only its connection was lost: it waits on, at the end of the queue. A repeat that is on its way has to be refused first.
+            // The caller still waits, so the client acquires again. A repeat that is in transit has to be rejected first.
             open.Close(cancel);
             acquire.Cancel = null;
             if (!acquire.IsOnWire)

@@ -15,10 +15,39 @@ internal sealed partial class Holdings
             callers.Complete(operation, new Completion.Refused(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, operation.Holding.Request.Kind)));
             return;
         }
-        // Once it is shared, the cluster no longer asks for it: it has to be released like any other.
-        if (operation.Command.DowngradeLock is not null)
-            operation.Holding.IsKept = false;
-        open.Add(operation, operation.Holding.Session);
+        if (operation.IsDowngrade)
+            BeginDowngrade(operation);
+        else
+            open.Add(operation, operation.Holding.Session);
+    }
+
+    private void BeginDowngrade(HoldingOperation downgrade)
+    {
+        Holding holding = downgrade.Holding;
+        // There is nothing to downgrade, and the command could overtake an upgrade and undo it.
+        if (holding.IsShared && (holding.Downgrade is null || holding.Queues[0].IsUpgrading))
+        {
+            CommandResult done = new() { Outcome = Outcome.Done, Token = holding.Token };
+            callers.Complete(downgrade, new Completion.Answered(new CommandAnswer { Result = done }));
+            return;
+        }
+        AwaitDowngrade(holding);
+        holding.Downgrade = downgrade;
+        // Readers can be granted before the response arrives, and the caller may stop waiting for it.
+        holding.IsShared = true;
+        // The cluster does not ask for a shared lock back, so it must be released like any other.
+        holding.IsKept = false;
+        open.Add(downgrade, holding.Session);
+    }
+
+    /// <summary>
+    /// Orders the next command on a grant after its open downgrade. The token alone cannot do that: re-entries share a
+    /// token, and the cluster accepts the token from before an upgrade.
+    /// </summary>
+    private void AwaitDowngrade(Holding holding)
+    {
+        if (holding.Downgrade is { } downgrade && open.Contains(downgrade))
+            open.AddBarrier(downgrade);
     }
 
     private void OnOperationAnswer(HoldingOperation operation, CommandAnswer answer)
@@ -26,17 +55,17 @@ internal sealed partial class Holdings
         Holding holding = operation.Holding;
         callers.Complete(operation, new Completion.Answered(answer));
         open.Close(operation);
+        if (holding.Downgrade == operation)
+            holding.Downgrade = null;
         if (holding.Node is null)
             return;
         if (answer.Result.Error == ErrorCode.LockNotHeld)
             Lose(holding, "The cluster has ended it.", isOverInLog: true);
         if (answer.Result.Error != ErrorCode.Ok)
             return;
-        switch (operation.Command.OperationCase)
+        switch (operation.Kind)
         {
-            // Not of what it was before a later upgrade.
-            case Command.OperationOneofCase.DowngradeLock when answer.Result.Token == holding.Token:
-                holding.IsShared = true;
+            case Command.OperationOneofCase.DowngradeLock:
                 Serve(holding.Queues);
                 break;
             // As it was wanted: nothing for the log.
@@ -50,7 +79,7 @@ internal sealed partial class Holdings
     /// <summary>Who stops waiting for a hand-over may lead no longer: so it resigns.</summary>
     public void GiveUpHandOver(Operation operation)
     {
-        if (operation is HoldingOperation { Sends: > 0, Command.HandOver: not null, Holding: { Node: not null } holding })
+        if (operation is HoldingOperation { Sends: > 0, Kind: Command.OperationOneofCase.HandOver, Holding: { Node: not null } holding })
             Lose(holding, "It may have been handed over.", isOverInLog: false);
     }
 

@@ -21,6 +21,7 @@ internal sealed partial class Holdings
         }
         if (Keep(release))
             return;
+        AwaitDowngrade(holding);
         holding.Releasing.Add(release);
         for (int part = 1; part < holding.Request.Names.Count; part++)
             holding.Releasing.Add(new ReleaseOperation(holding, part) { Id = open.NewId() });

@@ -18,6 +18,9 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     private static readonly TimeSpan FirstPause = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan LongestPause = TimeSpan.FromHours(1);
 
+    // New requests are held back while the old connection drains.
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(250);
+
     private string _leader = "";
     private int _handedOn;
     private TimeSpan _windowEnd;
@@ -29,6 +32,9 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     private TimeSpan _notBefore = TimeSpan.MinValue;
 
     public TimeSpan NextDue => _giveUpAt;
+
+    /// <summary>Whether the new connection is open and the old one is being drained.</summary>
+    public bool IsConnected { get; private set; }
 
     public bool IsOpening(int number) => _number == number;
 
@@ -63,10 +69,17 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         effects.Add(new ClientEffect.ConnectBeside(_number.Value, _leader));
     }
 
+    public void OnConnected()
+    {
+        IsConnected = true;
+        _giveUpAt = Earlier(_giveUpAt, clock.Monotonic + DrainTimeout);
+    }
+
     /// <summary>The connection is there, and the link goes on over it.</summary>
     public void Finish()
     {
         (int number, _number) = (_number!.Value, null);
+        IsConnected = false;
         _giveUpAt = TimeSpan.MaxValue;
         Rest();
         link.MoveTo(number, _leader);
@@ -95,7 +108,11 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
 
     public void CheckTime()
     {
-        if (clock.Monotonic >= _giveUpAt)
+        if (clock.Monotonic < _giveUpAt)
+            return;
+        if (IsConnected)
+            Decline();
+        else
             Fail($"It was silent for {options.SilenceMax}.");
     }
 
@@ -105,6 +122,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         if (_number is { } number)
             effects.Add(new ClientEffect.Disconnect(number));
         _number = null;
+        IsConnected = false;
         _giveUpAt = TimeSpan.MaxValue;
     }
 

@@ -8,6 +8,8 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal abstract class LeaseOperation : Operation
 {
+    public override bool IsOrdered => this is not RenewLeaseOperation;
+
     public abstract Command MakeCommand();
 }
 

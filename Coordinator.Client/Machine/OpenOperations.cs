@@ -12,6 +12,7 @@ internal sealed class OpenOperations(
     private readonly TimerHeap<Operation> _timers = new();
     private readonly Dictionary<long, Operation> _open = [];
     private readonly LinkedList<CommandOperation> _unsent = new();
+    private readonly SendQueue _sendQueue = new();
     private long _lastId;
 
     public int Count => _open.Count;
@@ -45,6 +46,7 @@ internal sealed class OpenOperations(
     public void Add(Operation operation)
     {
         _open.Add(operation.Id, operation);
+        _sendQueue.HoldIfBlocked(operation);
         if (link.IsReady)
             Send(operation);
         Arm(operation);
@@ -77,11 +79,11 @@ internal sealed class OpenOperations(
             session.OpenOperations++;
         operation.Session = session;
         session.HasKeys |= operation is WriteOperation { BindsKeys: true };
-        operation.Slot = session.NextSlot(clock.Monotonic);
+        operation.Slot = session.Window.Assign(operation);
         Command command = operation.MakeCommand(clock.Monotonic);
         command.SessionId = session.Id;
         command.RequestId = operation.Slot.RequestId;
-        command.AnsweredBelow = session.AnsweredBelow;
+        command.AnsweredBelow = session.Window.AnsweredBelow;
         operation.Frame = NewFrame(operation);
         operation.Frame.Command = command;
         operation.Sends = 0;
@@ -118,6 +120,8 @@ internal sealed class OpenOperations(
 
     public void Send(Operation operation)
     {
+        if (_sendQueue.IsHeld(operation))
+            return;
         if (operation is StreamOperation stream)
             Renew(stream);
         operation.IsOnWire = true;
@@ -133,6 +137,21 @@ internal sealed class OpenOperations(
             quorum.OnOwnStateShown();
         link.Send(operation.Frame!);
     }
+
+    /// <summary>Sends the held operations whose barriers have been removed.</summary>
+    public void SendUnblocked()
+    {
+        while (_sendQueue.TakeNext() is { } operation)
+        {
+            Send(operation);
+            Arm(operation);
+        }
+    }
+
+    /// <summary>Holds back later operations until <paramref name="owner"/> is closed or its barrier is removed.</summary>
+    public void AddBarrier(object owner) => _sendQueue.AddBarrier(owner);
+
+    public void RemoveBarrier(object owner) => _sendQueue.Remove(owner);
 
     /// <summary>What is sent and not answered is so no more.</summary>
     public void OnLinkGone()
@@ -195,7 +214,24 @@ internal sealed class OpenOperations(
     {
         if (operation.IsOnWire)
             Abandon(operation);
+        CloseInDoubt(operation);
+    }
+
+    /// <summary>Closes an operation that has no result from the log. A copy may still be in transit, so a command is revoked.</summary>
+    public void CloseInDoubt(Operation operation)
+    {
+        Session? session = (operation as CommandOperation)?.Session;
         Close(operation);
+        if (session is not null && operation is CommandOperation { Sends: > 0, Slot: { } slot })
+            Revoke(session, slot.RequestId);
+    }
+
+    /// <summary>Revokes a request, and holds back all later operations until the log has confirmed that (rule 30).</summary>
+    public void Revoke(Session session, long requestId)
+    {
+        RevokeOperation revoke = new(requestId) { Id = NewId() };
+        AddBarrier(revoke);
+        Add(revoke, session);
     }
 
     /// <summary>The silo is told that nobody wants the answer.</summary>
@@ -218,6 +254,7 @@ internal sealed class OpenOperations(
     public void Close(Operation operation)
     {
         _open.Remove(operation.Id);
+        _sendQueue.Remove(operation);
         Disarm(operation);
         if (operation.IsOnWire)
             OffWire(operation);
@@ -247,7 +284,7 @@ internal sealed class OpenOperations(
         if (command.Session is not { } session)
             return;
         // While an acquire's cancel is open, its result is still asked for.
-        command.Slot!.IsClosed = command is not AcquireOperation { IsResolved: true, Cancel: not null };
+        command.Slot!.IsClosed |= command is not AcquireOperation { IsResolved: true, Cancel: not null };
         command.Session = null;
         session.OpenOperations--;
     }

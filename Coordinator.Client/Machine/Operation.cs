@@ -62,6 +62,9 @@ internal abstract class Operation : ITimed
     /// </summary>
     public virtual bool IsAlwaysLetIn => false;
 
+    /// <summary>Whether the operation waits for the barriers in the <see cref="SendQueue"/>. Cancels and renewals do not.</summary>
+    public virtual bool IsOrdered => false;
+
     /// <summary>The next moment at which this wants to be looked at.</summary>
     public virtual TimeSpan NextDue
     {
@@ -90,6 +93,9 @@ internal sealed class QueryOperation(Query query) : Operation
 
     public override bool IsAlwaysLetIn => IsProbe;
 
+    // A caller reads to learn the outcome of a write that it has given up, so that outcome must be final by then.
+    public override bool IsOrdered => Caller is not null && !Query.Serializable && !IsProbe;
+
     /// <summary>Asked by the machine itself, for how much is left of a hold; otherwise null.</summary>
     public MarkOperation? Measures { get; init; }
 
@@ -109,6 +115,8 @@ internal abstract class CommandOperation : Operation
 
     /// <summary>Its place among those not sent yet.</summary>
     public LinkedListNode<CommandOperation>? Unsent { get; set; }
+
+    public override bool IsOrdered => this is WriteOperation or AcquireOperation or ReleaseOperation or HoldingOperation;
 
     /// <summary>A fresh command with the operation alone filled in.</summary>
     public abstract Command MakeCommand(TimeSpan now);
@@ -147,11 +155,14 @@ internal sealed class HoldingOperation(Holding holding, Command command) : Comma
 {
     public Holding Holding { get; } = holding;
 
-    public Command Command { get; } = command;
+    public Command.OperationOneofCase Kind => command.OperationCase;
+
+    public bool IsDowngrade => Kind == Command.OperationOneofCase.DowngradeLock;
 
     public override bool IsAlwaysLetIn => true;
 
-    public override Command MakeCommand(TimeSpan now) => Command.Clone();
+    // An upgrade can change the token between the caller's request and this call.
+    public override Command MakeCommand(TimeSpan now) => IsDowngrade ? new() { DowngradeLock = Holding.ToDowngradeLock() } : command.Clone();
 }
 
 /// <summary>
@@ -181,13 +192,13 @@ internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGr
 }
 
 /// <summary>
-/// Takes back, before its session is ended, what an acquire may have been granted and nobody has received: the end of the session would
-/// leave it kept from everybody for its least time.
+/// Makes the outcome of a request final that the client has given up (rule 30). If the request has not reached the log,
+/// its id is used up and a late copy is rejected. If it is an acquire that was granted, the grant is released as unused.
 /// </summary>
-internal sealed class TakeBackOperation(long acquireRequestId) : CommandOperation
+internal sealed class RevokeOperation(long requestId) : CommandOperation
 {
     public override Command MakeCommand(TimeSpan now) =>
-        new() { CancelWait = new CancelWait { RequestId = acquireRequestId, ReleaseIfGranted = true } };
+        new() { CancelWait = new CancelWait { RequestId = requestId, ReleaseIfGranted = true } };
 }
 
 /// <summary>Done when there is a session; nothing is sent for it.</summary>

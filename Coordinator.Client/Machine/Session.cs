@@ -17,35 +17,9 @@ internal enum SessionPhase
     Over,
 }
 
-/// <summary>A request id that was given out. Closed: its answer is known, or nobody wants it any more.</summary>
-internal sealed class RequestSlot(long requestId, TimeSpan since)
-{
-    public long RequestId { get; } = requestId;
-
-    public TimeSpan Since { get; } = since;
-
-    public bool IsClosed { get; set; }
-}
-
-/// <summary>
-/// One session of the client. Invariants: request ids count up from 1 and are never given out twice; every id below
-/// <see cref="AnsweredBelow"/> is closed, so that the cluster may forget its result and refuses to execute it late
-/// (rule 14); once over, never alive again.
-/// </summary>
+/// <summary>One session of the client. Invariant: a session that is over never becomes alive again.</summary>
 internal sealed class Session(byte[] nonce, long correlationId)
 {
-    // The cluster keeps the results of 1,024 request ids of a session. Some are kept free for cancels and releases,
-    // which must never have to wait.
-    private const int WindowMax = 960;
-
-    // An acquire that waits for long holds answeredBelow back. With this many ids behind it, the session drains and
-    // the next one takes over, before the cluster has to refuse; or, where there is to be no other, the wait is left behind.
-    private const int PinnedWindowMin = 512;
-    private static readonly TimeSpan PinnedAfter = TimeSpan.FromSeconds(1);
-
-    private readonly Queue<RequestSlot> _window = new();
-    private long _nextRequestId = 1;
-
     /// <summary>For callers whose request needed it.</summary>
     public const string LossText = "The session was lost, and with it all that it held.";
 
@@ -54,6 +28,8 @@ internal sealed class Session(byte[] nonce, long correlationId)
     public SessionPhase Phase { get; set; } = SessionPhase.Opening;
 
     public byte[] Nonce { get; } = nonce;
+
+    public RequestWindow Window { get; } = new();
 
     /// <summary>Of the create request.</summary>
     public long CorrelationId { get; } = correlationId;
@@ -103,33 +79,6 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     /// <summary>False: another one has taken over, and nothing is left in this one.</summary>
     public bool IsNeeded => this is not { Phase: SessionPhase.Draining, Holdings.Count: 0, HasKeys: false };
-
-    public bool HasRoom => Window < WindowMax;
-
-    /// <summary>The client has the answers to all ids below this one.</summary>
-    public long AnsweredBelow
-    {
-        get
-        {
-            while (_window.TryPeek(out RequestSlot? slot) && slot.IsClosed)
-                _window.Dequeue();
-            return _window.TryPeek(out RequestSlot? open) ? open.RequestId : _nextRequestId;
-        }
-    }
-
-    private long Window => _nextRequestId - AnsweredBelow;
-
-    public RequestSlot NextSlot(TimeSpan now)
-    {
-        RequestSlot slot = new(_nextRequestId++, now);
-        _window.Enqueue(slot);
-        return slot;
-    }
-
-    public bool IsPinned(TimeSpan now) =>
-        Window >= PinnedWindowMin && _window.TryPeek(out RequestSlot? open) && IsLong(open, now);
-
-    public static bool IsLong(RequestSlot slot, TimeSpan now) => now - slot.Since > PinnedAfter;
 
     /// <summary>What has been sent so far can't tell whether it still lives: the clocks have parted since.</summary>
     public bool IsAskedAfterJump => KeepAliveSentAt < Lifetime!.JumpSeenAt;

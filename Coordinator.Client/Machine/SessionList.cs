@@ -1,6 +1,6 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>The client's sessions that are not over, oldest first. Usually one: see <see cref="Session.IsPinned"/>.</summary>
+/// <summary>The client's sessions that are not over, oldest first. There are several only if one has reached its limit of locks.</summary>
 internal sealed class SessionList(MachineOptions options)
 {
     private readonly List<Session> _sessions = [];
@@ -42,9 +42,9 @@ internal sealed class SessionList(MachineOptions options)
 
     /// <summary>One that was only full still serves for all but another holding.</summary>
     /// <returns>Whether there is one.</returns>
-    public bool ReturnToFormer(TimeSpan now)
+    public bool ReturnToFormer()
     {
-        Current = _sessions.FindLast(former => former is { Phase: SessionPhase.Draining, HasRoom: true } && !former.IsPinned(now));
+        Current = _sessions.FindLast(former => former.Phase == SessionPhase.Draining);
         if (Current is null)
             return false;
         Current.Phase = SessionPhase.Open;

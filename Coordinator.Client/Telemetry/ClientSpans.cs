@@ -88,7 +88,7 @@ internal static class ClientSpans
         RenewLeaseOperation => nameof(Command.RenewLease),
         ReleaseLeaseOperation => nameof(Command.ReleaseLease),
         WriteOperation write => Enum.GetName(write.Kind)!,
-        HoldingOperation holding => Enum.GetName(holding.Command.OperationCase)!,
+        HoldingOperation holding => Enum.GetName(holding.Kind)!,
         QueryOperation query => Enum.GetName(query.Query.QueryCase)!,
         ClusterOperation cluster => Enum.GetName(cluster.Request.RequestCase)!,
         _ => operation.GetType().Name.Replace("Operation", "", StringComparison.Ordinal),

@@ -54,8 +54,19 @@ public sealed partial class CoordinationState
             _hash.Add(toldMs);
         HashEntry(stampUs, command, result.Result);
         before.HashAllSince(effects, ref _hash);
-        return result;
+        return result.Result.Error == ErrorCode.RequestIdStale ? ResumeWait(command!) ?? result : result;
     }
+
+    /// <summary>
+    /// Connects a repeated acquire to its wait after the client has moved its request window past it, so that the wait
+    /// keeps its place in the queue (rule 16). Only the response changes: the state and its hash record the rejection,
+    /// as they do in every version.
+    /// </summary>
+    private ApplyResult? ResumeWait(Command command) =>
+        command.AcquireLock is { } acquire && Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is { IsHolding: false } wait
+        && wait.Parts[0].Resource.Kind == acquire.Kind && wait.Parts[0].Resource.Name == acquire.Name
+            ? OperationResult.Queued.ToApplyResult(wait.Id)
+            : null;
 
     /// <summary>
     /// The silos' clocks differ a little, and a new leader's may be behind: then the time stands still. One that is behind by more was set back,

@@ -104,24 +104,37 @@ internal sealed partial class LibraryClient
         Run(machine => machine.Submit(operation, caller, Now));
     }
 
-    private void Write(Command command) => Submit(new WriteOperation(command), completion =>
+    private WriteOperation Write(Command command)
     {
-        if (completion is Completion.Answered { Answer: var answer })
+        var write = new WriteOperation(command);
+        Action confirmed = BeginOrderedRequest();
+        Submit(write, completion =>
         {
-            _config.Note(answer);
-            if (answer.Result.Error == ErrorCode.Ok)
+            if (completion is Completion.Answered { Answer: var answer })
+            {
+                _config.Note(answer);
+                if (answer.Result.Error != ErrorCode.Ok)
+                    return;
                 world.Happenings.Count(Happening.Written);
-        }
-        else if (completion is Completion.OutcomeUnknown)
-        {
-            world.Happenings.Count(Happening.OutcomeUnknown);
-        }
-    });
+                confirmed();
+                return;
+            }
+            if (completion is Completion.OutcomeUnknown)
+                world.Happenings.Count(Happening.OutcomeUnknown);
+            if (write.Frame is { } sent)
+                _givenUp.Add(sent.Command);
+        });
+        return write;
+    }
 
-    private void Read(Query query) => Submit(new QueryOperation(query), completion =>
+    private void Read(Query query) => Read(query, BeginOrderedRequest());
+
+    private void Read(Query query, Action confirmed) => Submit(new QueryOperation(query), completion =>
     {
         if (completion is Completion.Read { Answer: var answer })
             _config.Note(query, answer);
+        if (completion is Completion.Read && !query.Serializable)
+            confirmed();
         if (!query.Serializable)
             world.Happenings.Count(completion is Completion.Read ? Happening.ReadLinearizable : Happening.ReadRefused);
     });

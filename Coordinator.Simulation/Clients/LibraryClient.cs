@@ -53,6 +53,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
     private void Restart()
     {
         _asked.Clear();
+        _givenUp.Clear();
         _sentAtUs.Clear();
         _running = 0;
         _stream = null;
@@ -72,6 +73,9 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
             },
             Now);
         StartWatches();
+        StandBy();
+        if (world.Scenario.NestsLocks)
+            ScheduleNested();
     }
 
     private void Run(Action<ClientMachine> input)

@@ -69,6 +69,9 @@ internal sealed record Scenario
     /// <summary>Whoever hears that he has written reads at once.</summary>
     public required bool ReadsBack { get; init; }
 
+    /// <summary>Whether programs enter a re-entrant lock hundreds of times while they hold it.</summary>
+    public required bool NestsLocks { get; init; }
+
     /// <summary>Instances of a program with scheduled jobs come and go.</summary>
     public required bool HasJobs { get; init; }
 
@@ -113,6 +116,7 @@ internal sealed record Scenario
             Guests = StreamOf(seed, nameof(Guests)) is var guests && guests.Chance(0.35) ? (int)guests.Between(1, 2) : 0,
             LetsLeasesRunOut = StreamOf(seed, nameof(LetsLeasesRunOut)).Chance(0.3),
             ReadsBack = StreamOf(seed, nameof(ReadsBack)).Chance(0.15),
+            NestsLocks = StreamOf(seed, nameof(NestsLocks)).Chance(0.25),
             HasJobs = StreamOf(seed, nameof(HasJobs)).Chance(0.4),
         };
         return drawn.HasReleases ? ReleaseWorkload.Of(drawn) : drawn;
@@ -201,6 +205,6 @@ internal sealed record Scenario
     private static FaultKind[] DrawFaults(Prng random)
     {
         double share = 0.2 + (0.7 * random.Fraction());
-        return [.. Enum.GetValues<FaultKind>().Where(_ => random.Chance(share))];
+        return [.. Enum.GetValues<FaultKind>().Except(FaultPlan.LateBytes).Where(_ => random.Chance(share))];
     }
 }

@@ -59,4 +59,10 @@ internal enum FaultKind
 
     /// <summary>A silo takes no new connections, from clients or from others; or only some can't connect to it.</summary>
     ConnectionsRefused,
+
+    /// <summary>A client gives up a write, and the bytes of its closed connection arrive after its next write.</summary>
+    LateWrite,
+
+    /// <summary>A client cancels a downgrade, and the bytes of its closed connection arrive after it has the lock again.</summary>
+    LateDowngrade,
 }

@@ -9,6 +9,9 @@ namespace Coordinator.Simulation.Faults;
 /// </summary>
 internal static class FaultPlan
 {
+    /// <summary>The kinds that every run with faults meets, in addition to those of its scenario.</summary>
+    public static readonly FaultKind[] LateBytes = [FaultKind.LateWrite, FaultKind.LateDowngrade];
+
     public static IReadOnlyList<PlannedFault> Draw(Scenario scenario, Prng random)
     {
         var plan = new List<PlannedFault>();
@@ -16,6 +19,8 @@ internal static class FaultPlan
             return plan;
         for (long atUs = NextUs(0); atUs < scenario.SafetyUs; atUs = NextUs(atUs))
             plan.Add(new PlannedFault(plan.Count + 1, atUs, random.Pick(scenario.Faults), random.Next()));
+        for (long atUs = NextUs(0); atUs < scenario.SafetyUs; atUs = NextUs(NextUs(atUs)))
+            plan.Add(new PlannedFault(plan.Count + 1, atUs, random.Pick(LateBytes), random.Next()));
         return plan;
 
         long NextUs(long beforeUs) => beforeUs + random.Between(1, 2 * scenario.FaultIntervalUs);

@@ -13,11 +13,17 @@ internal sealed partial class InjectedFault
             random.Pick(world.Clients).Vanish();
             return true;
         }
-        // The others take both of a machine's clocks, and only the library reads both.
+        // The other faults need the library, which reads both clocks and uses connections.
         if (world.Clients.OfType<LibraryClient>().ToArray() is not { Length: > 0 } clients)
             return false;
         LibraryClient client = random.Pick(clients);
-        return kind == FaultKind.ClientSuspended ? TrySuspend(client) : TrySetWallClock(client);
+        return kind switch
+        {
+            FaultKind.LateWrite => client.TryGiveUpDelayedWrite(random),
+            FaultKind.LateDowngrade => client.TryCancelDelayedDowngrade(random),
+            FaultKind.ClientSuspended => TrySuspend(client),
+            _ => TrySetWallClock(client),
+        };
     }
 
     private bool TrySuspend(LibraryClient client)

@@ -26,7 +26,8 @@ internal sealed partial class InjectedFault(World world, Prng random)
             or FaultKind.IsolatedLeader or FaultKind.CloggedLink or FaultKind.NetworkStorm or FaultKind.CutOffClient
             or FaultKind.ConnectionsRefused =>
             TryNetwork(kind),
-        FaultKind.ClientVanishes or FaultKind.ClientSuspended or FaultKind.WallClockSet => TryClients(kind),
+        FaultKind.ClientVanishes or FaultKind.ClientSuspended or FaultKind.WallClockSet
+            or FaultKind.LateWrite or FaultKind.LateDowngrade => TryClients(kind),
         FaultKind.MembershipChange => TryMembership(),
         _ => TryStorage(kind),
     };

@@ -12,11 +12,14 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
 {
     private readonly Dictionary<(long Session, long Request), CommandResult> _first = [];
     private readonly Dictionary<string, long> _revisionOfValue = new(StringComparer.Ordinal);
+    private readonly HashSet<(long Session, long Request)> _revoked = [];
 
     protected override string Name => "exactly once";
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
+        if (entry is { Command: { CancelWait: { } cancel } revoke, Result.Outcome: Outcome.Cancelled })
+            _revoked.Add((revoke.SessionId, cancel.RequestId));
         if (entry.Command is not { } command || !IsWrite(command) || !HoldingLedger.IsExecuted(entry.Result.Error))
             return;
         CommandResult result = entry.Result;
@@ -36,6 +39,8 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
     public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
     {
         if (command.RequestId == 0 || command.OperationCase is Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession)
+            return;
+        if (answer.Result.Error == ErrorCode.RequestMismatch && _revoked.Contains((command.SessionId, command.RequestId)))
             return;
         Require(
             answer.Result.Error is ErrorCode.RequestIdStale or ErrorCode.MemberNotUpgraded || ledger.HasExecuted(command.SessionId, command.RequestId),

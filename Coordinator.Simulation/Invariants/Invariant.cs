@@ -96,6 +96,11 @@ internal abstract class Invariant
     {
     }
 
+    /// <summary>The log has confirmed a request that the client began after it gave up <paramref name="command"/>.</summary>
+    public virtual void CommandSuperseded(LibraryClient client, Command command)
+    {
+    }
+
     /// <summary>A client is told that its session has ended.</summary>
     public virtual void SessionGone(long session)
     {

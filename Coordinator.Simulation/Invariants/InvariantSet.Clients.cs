@@ -35,6 +35,8 @@ internal sealed partial class InvariantSet
             invariant.CommandNeverExecuted(command);
     }
 
+    public void CommandSuperseded(LibraryClient client, Command command) => Tell(invariant => invariant.CommandSuperseded(client, command));
+
     public void SessionGone(long session)
     {
         foreach (Invariant invariant in _all)

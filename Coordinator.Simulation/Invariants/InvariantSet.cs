@@ -59,6 +59,7 @@ internal sealed partial class InvariantSet
             new LogTimeBehindRealTime(scenario, events), new ExactlyOnce(Ledger), new NoLeakedHolding(Ledger),
             new LockDelays(Ledger), new HoldingsEndInTime(Ledger), new NoDeadlock(Ledger),
             new ClientDeadlineFirst(events), new HolderDeadlineFirst(world), new WritersAreAlone(), new GivingBackPasses(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
+            new GivenUpIsNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(),
             new MonotonicReads(), new WatchersSeeEachRevisionOnce(Config, happenings),
             new StreamsTellEachRevisionOnce(Config, happenings), new ObservedElectionsGoForward(Ledger, happenings), new HoldersAreTold(Ledger),
             new TransactionsAreWhole(Config), new ConditionsDecide(Config), new BoundKeysEndWithSession(), new RollBackRestores(Config),

@@ -4,7 +4,7 @@ namespace Coordinator.Simulation.Network;
 
 /// <summary>
 /// A connection between a client and a silo. Invariant: what arrives arrives once and in order; after the first byte that
-/// is lost nothing more arrives. Either end may learn of that late.
+/// is lost nothing more arrives. Either end may learn of that late. A proxy can deliver bytes after the client has closed it.
 /// </summary>
 internal sealed class SimulatedStream(
     SimulatedNetwork network, EventQueue events, Prng random, int client, int silo, Action clientClosed, Action siloClosed)
@@ -12,9 +12,32 @@ internal sealed class SimulatedStream(
     private long _lastToSiloUs;
     private long _lastToClientUs;
 
+    /// <summary>The frames that a proxy holds back on their way to the silo, or null if it holds none back.</summary>
+    private List<Action>? _delayed;
+
     public bool IsBroken { get; private set; }
 
-    public void ToSilo(Action deliver) => Carry(client, silo, ref _lastToSiloUs, deliver);
+    public void ToSilo(Action deliver)
+    {
+        if (_delayed is not null && !IsBroken)
+            _delayed.Add(deliver);
+        else
+            Carry(client, silo, ref _lastToSiloUs, deliver);
+    }
+
+    /// <summary>Holds back what the client sends from now on, closes the client's end, and delivers the bytes later.</summary>
+    public void DelayAndClose(long closeAfterUs, long deliverAfterUs)
+    {
+        if (IsBroken || _delayed is not null)
+            return;
+        List<Action> delayed = _delayed = [];
+        events.After(closeAfterUs, Break);
+        events.After(closeAfterUs + deliverAfterUs, () =>
+        {
+            delayed.ForEach(deliver => deliver());
+            events.After(random.Between(500, 500_000), siloClosed);
+        });
+    }
 
     public void ToClient(Action deliver) => Carry(silo, client, ref _lastToClientUs, deliver);
 
@@ -26,7 +49,8 @@ internal sealed class SimulatedStream(
             return;
         IsBroken = true;
         events.After(random.Chance(0.8) ? random.Between(500, 50_000) : random.Between(5_000, 20_000) * 1_000, clientClosed);
-        events.After(random.Chance(0.8) ? random.Between(500, 50_000) : random.Between(1_000, 10_000) * 1_000, siloClosed);
+        if (_delayed is null)
+            events.After(random.Chance(0.8) ? random.Between(500, 50_000) : random.Between(1_000, 10_000) * 1_000, siloClosed);
     }
 
     /// <summary>Nobody takes it: the client hears so at once.</summary>

@@ -6,15 +6,15 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// A wait that lasts, or as many locks as a session may hold, make a client go on in another session. What began in the first one stays there, and lasts as
-/// long as it would have.
+/// A client whose session holds as many locks as it may continues in another session. Locks, waits and keys of the first
+/// session stay there for as long as they would have lasted.
 /// </summary>
 public sealed class DrainedSessionTests
 {
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void An_acquire_that_holds_back_the_answered_ids_drains_its_session_and_the_next_takes_over()
+    public void A_full_session_is_ended_when_its_last_wait_and_lock_are_over()
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Drain();
@@ -69,16 +69,14 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Readers_for_whom_the_first_session_has_no_room_take_nothing_from_those_in_it()
+    public void Readers_enter_a_lock_in_its_session_however_many_requests_that_session_has_open()
     {
         AcquireRequest read = new() { Names = ["a"], IsShared = true };
-        _host.StartAcquire(Timeout.InfiniteTimeSpan);
+        _host.StartAcquire(TimeSpan.Zero);
         Acquire(read);
         Drain();
-        int entered = 0;
-        while (Acquire(read) == 7)
-            Assert.True(++entered < 1024);
-        Assert.Equal(8, Acquire(read));
+        for (int i = 0; i < 1000; i++)
+            Assert.Equal(7, Acquire(read));
         Assert.Empty(_host.LostHoldings);
     }
 
@@ -125,23 +123,13 @@ public sealed class DrainedSessionTests
         Assert.All(held, handle => Assert.True(handle.IsHeld));
     }
 
-    /// <summary>Writes until session 8 takes over.</summary>
+    /// <summary>Reports session 7 as full, so that session 8 takes over.</summary>
     private void Drain()
     {
-        _host.Pass(TimeSpan.FromSeconds(2));
-        int sent = 0;
-        ClientFrame frame;
-        do
-        {
-            _host.Submit(MakePut());
-            frame = _host.Take();
-            if (frame.Command.OperationCase == Command.OperationOneofCase.PutConfig)
-                _host.Answer(frame, Outcome.Done);
-            Assert.True(++sent < 1024);
-        }
-        while (frame.Command.OperationCase != Command.OperationOneofCase.CreateSession);
-        _host.Answer(frame, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
-        _host.Answer(_host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
+        _host.Submit(new AcquireOperation("one too many", TimeSpan.Zero));
+        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
     }
 
     private void EndWait(object waiting, ClientFrame acquire)

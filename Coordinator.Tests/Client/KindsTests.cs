@@ -266,6 +266,7 @@ public sealed class KindsTests
         _host.Cancel(handOver);
 
         Assert.Equal([leads], _host.LostHoldings);
+        _host.Answer(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
         Assert.Equal(HoldingKind.Election, _host.TakeNext(frame => frame.Command?.ReleaseLock is not null).Command.ReleaseLock.Kind);
     }
 

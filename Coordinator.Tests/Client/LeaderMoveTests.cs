@@ -38,6 +38,44 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
+    public void The_client_moves_only_after_its_transactions_in_flight_have_returned_their_results()
+    {
+        _host.AcquireNow();
+        PutUntilItConnects(_host);
+        object caller = _host.Submit(Transaction());
+        ClientFrame sent = _host.Take();
+        _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
+        _host.Submit(Transaction());
+        Assert.Equal(1, _host.Link);
+        Assert.Empty(_host.Sent);
+
+        _host.Answer(sent, new CommandResult { Outcome = Outcome.Done, Operations = { new ConfigOperationResult() } });
+
+        Assert.Single(Assert.IsType<Completion.Answered>(_host.Completed[caller]).Answer.Result.Operations);
+        Assert.Equal(_host.ConnectsBeside[0].Link, _host.Link);
+        Assert.NotNull(_host.Take().Hello);
+        Welcome();
+        Assert.NotEqual(sent.Command.RequestId, Assert.Single(_host.Sent, frame => frame.Command is not null).Command.RequestId);
+    }
+
+    [Fact]
+    public void A_slow_transaction_cancels_the_move_and_delays_other_requests_only_briefly()
+    {
+        _host.AcquireNow();
+        PutUntilItConnects(_host);
+        _host.Submit(Transaction());
+        _host.Take();
+        _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
+        _host.Submit(Put());
+
+        _host.PassTicking(TimeSpan.FromMilliseconds(250));
+
+        Assert.Equal([_host.ConnectsBeside[0].Link], _host.Disconnects);
+        Assert.Equal(1, _host.Link);
+        Assert.Single(_host.Sent, frame => frame.Command?.PutConfig is not null);
+    }
+
+    [Fact]
     public void One_that_can_not_be_reached_costs_nothing_and_is_tried_ever_more_rarely()
     {
         _host.AcquireNow();
@@ -166,6 +204,8 @@ public sealed class LeaderMoveTests
     }
 
     private void Welcome() => _host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "b" } });
+
+    private static WriteOperation Transaction() => new(new Command { Transaction = new Transaction() });
 
     private static WriteOperation Put() => new(new Command { PutConfig = new PutConfig { Key = "k" } });
 }

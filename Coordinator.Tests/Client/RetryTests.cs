@@ -15,7 +15,7 @@ public sealed class RetryTests
     [Fact]
     public void Request_ids_count_up_from_one_and_carry_what_is_answered()
     {
-        var (_, _, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan, "a");
+        var (_, _, first) = _host.StartAcquire(TimeSpan.Zero, "a");
         _host.Submit(Put());
         ClientFrame second = _host.Take();
         _host.Submit(Put());
@@ -164,9 +164,15 @@ public sealed class RetryTests
         KeepAliveThrough(TimeSpan.FromSeconds(10));
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
 
-        _host.Sent.Clear();
+        _host.Disconnect();
+        _host.Pass(TimeSpan.FromMilliseconds(100));
+        _host.Connect();
         _host.Submit(Put());
-        ClientFrame next = _host.TakeNext(frame => frame.Command is not null);
+        ClientFrame revoke = Assert.Single(_host.Sent, frame => frame.Command is not null);
+        Assert.Equal(put.Command.RequestId, revoke.Command.CancelWait.RequestId);
+        _host.Sent.Clear();
+        _host.Answer(revoke, ErrorCode.NotWaiting);
+        ClientFrame next = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.True(next.Command.AnsweredBelow > put.Command.RequestId);
     }
 
@@ -507,6 +513,7 @@ public sealed class RetryTests
         }
 
         _host.Receive(new ServerFrame { Failure = new Failure { Code = ErrorCode.RequestTooLarge, Message = "A frame is over it." } });
+        _host.Sent.Clear();
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         _host.Connect();
 
@@ -514,7 +521,8 @@ public sealed class RetryTests
             Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
         else
             Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
-        Assert.Equal("k", Assert.Single(_host.Sent, frame => frame.Command is not null).Command.PutConfig.Key);
+        Assert.Equal("k", Assert.Single(_host.Sent, frame => frame.Command?.PutConfig is not null).Command.PutConfig.Key);
+        Assert.Equal(isRepeated, _host.Sent.Any(frame => frame.Command?.CancelWait is not null));
         Assert.False(_host.Completed.ContainsKey(other));
         Assert.Empty(_host.Lost);
     }

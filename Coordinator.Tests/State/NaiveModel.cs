@@ -61,6 +61,10 @@ internal sealed partial class NaiveModel(StateSettings settings)
         int ended = WaitsEnded.FindIndex(wait => wait.Entry == index);
         if (ended >= 0)
             return WaitsEnded[ended].Answer;
+        bool isWaiting = command.AcquireLock is { } acquire && _claims.Exists(c => c.Waits && c.Session?.Id == command.SessionId
+            && c.Request == command.RequestId && c.Asked!.Kind == acquire.Kind && c.Asked.Name == acquire.Name);
+        if (answer.Error == ErrorCode.RequestIdStale && isWaiting)
+            return new Answer(ErrorCode.Ok, Outcome.Queued);
         ModelRequest? now = _sessions.Find(s => s.Id == command.SessionId)?.Requests.GetValueOrDefault(command.RequestId);
         return answer.Outcome == Outcome.Queued && now is not null ? now.Answer : answer;
     }

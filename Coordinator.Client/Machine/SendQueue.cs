@@ -1,0 +1,59 @@
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Holds new operations back until earlier ones are settled. Invariant: an operation that is added after a barrier is
+/// not sent before that barrier is removed, and held operations are sent in the order in which they were added.
+/// </summary>
+/// <remarks>
+/// A connection alone does not order requests: bytes of a closed connection can arrive late, and a rejected request is
+/// sent again after its successors. The queue is empty in normal operation.
+/// </remarks>
+internal sealed class SendQueue
+{
+    private readonly LinkedList<Entry> _entries = new();
+    private readonly Dictionary<Entry, LinkedListNode<Entry>> _nodes = [];
+
+    /// <summary>Holds back all later operations until <paramref name="owner"/> is removed.</summary>
+    public void AddBarrier(object owner) => Add(new Entry(owner, IsBarrier: true));
+
+    /// <summary>Holds <paramref name="operation"/> back if it has to wait for a barrier.</summary>
+    public void HoldIfBlocked(Operation operation)
+    {
+        if (_entries.Count > 0 && operation.IsOrdered)
+            Add(new Entry(operation, IsBarrier: false));
+    }
+
+    public bool IsHeld(Operation operation) => _entries.Count > 0 && _nodes.ContainsKey(new Entry(operation, IsBarrier: false));
+
+    /// <summary>Removes and returns the first held operation, or returns null if there is none or a barrier precedes it.</summary>
+    public Operation? TakeNext()
+    {
+        if (_entries.First is not { Value: { IsBarrier: false } first })
+            return null;
+        Remove(first);
+        return (Operation)first.Owner;
+    }
+
+    /// <summary>Removes <paramref name="owner"/> both as a barrier and as a held operation.</summary>
+    public void Remove(object owner)
+    {
+        if (_entries.Count == 0)
+            return;
+        Remove(new Entry(owner, IsBarrier: true));
+        Remove(new Entry(owner, IsBarrier: false));
+    }
+
+    private void Add(Entry entry)
+    {
+        if (!_nodes.ContainsKey(entry))
+            _nodes.Add(entry, _entries.AddLast(entry));
+    }
+
+    private void Remove(Entry entry)
+    {
+        if (_nodes.Remove(entry, out LinkedListNode<Entry>? node))
+            _entries.Remove(node);
+    }
+
+    private readonly record struct Entry(object Owner, bool IsBarrier);
+}

@@ -1,0 +1,101 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Simulation.Engine;
+
+namespace Coordinator.Simulation.Clients;
+
+/// <summary>Requests that the program gives up while a proxy delays them, and that arrive after the connection has closed.</summary>
+internal sealed partial class LibraryClient
+{
+    /// <summary>The commands whose callers have stopped waiting since the last confirmed request began, oldest first.</summary>
+    private readonly List<Command> _givenUp = [];
+
+    private bool IsActive => !_isResting && !_isDraining && !_isAsleep;
+
+    /// <summary>Writes over a delayed connection, gives the write up, and writes again.</summary>
+    /// <returns>False if the client is not connected.</returns>
+    public bool TryGiveUpDelayedWrite(Prng fault)
+    {
+        if (!IsActive || _connection is null)
+            return false;
+        string key = _config.AnyKey();
+        DelayConnection(fault);
+        WriteOperation write = Write(new Command { PutConfig = _config.MakePut(key) });
+        CancelLater(write, fault.Skewed(1_000, 300_000), then: () => Write(new Command { PutConfig = _config.MakePut(key) }));
+        return true;
+    }
+
+    /// <summary>Cancels a downgrade on a delayed connection, releases the lock, and takes it exclusively again.</summary>
+    /// <returns>False if the client is not connected.</returns>
+    public bool TryCancelDelayedDowngrade(Prng fault)
+    {
+        if (!IsActive || _connection is null)
+            return false;
+        var request = new AcquireRequest { Names = [fault.Chance(0.5) ? Numbered("rw") : $"rw/own/{Number}"], IsReentrant = fault.Chance(0.5) };
+        AcquireThen(request, outer =>
+        {
+            if (request.IsReentrant)
+            {
+                ReleaseLater(_machine!, outer);
+                AcquireThen(request, inner => CancelDowngrade(inner, fault));
+            }
+            else
+            {
+                CancelDowngrade(outer, fault);
+            }
+        });
+        return true;
+    }
+
+    private void CancelDowngrade(Holding holding, Prng fault)
+    {
+        DelayConnection(fault);
+        var downgrade = new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
+        Submit(downgrade, _ => { });
+        CancelLater(downgrade, fault.Skewed(1_000, 300_000), then: () =>
+        {
+            Submit(new ReleaseOperation(holding), _ => { });
+            AcquireThen(holding.Request, again => ReleaseLater(_machine!, again));
+        });
+    }
+
+    private void AcquireThen(AcquireRequest request, Action<Holding> use) => Submit(new AcquireOperation(request, TimeSpan.FromSeconds(2)), completion =>
+    {
+        if (completion is not Completion.Acquired { Holding: var holding })
+            return;
+        Invariants.HoldingTaken(this, holding);
+        // Not from within the machine's effects, which are still being executed.
+        Later(1, () => use(holding));
+    });
+
+    private void DelayConnection(Prng fault) =>
+        _stream?.DelayAndClose(closeAfterUs: fault.Skewed(1_000, 500_000), deliverAfterUs: fault.Between(500, 4_000) * 1_000);
+
+    private void CancelLater(Operation operation, long afterUs, Action? then = null) => Later(afterUs, () =>
+    {
+        Run(machine => machine.Cancel(operation, Now));
+        then?.Invoke();
+    });
+
+    /// <summary>Runs <paramref name="action"/> unless the program has restarted or begun to stop by then.</summary>
+    private void Later(long afterUs, Action action)
+    {
+        ClientMachine? machine = _machine;
+        world.Events.After(afterUs, () => WhenAwake(() =>
+        {
+            if (machine == _machine && !_isResting && !_isDraining)
+                action();
+        }));
+    }
+
+    /// <summary>Returns an action to call when a request that begins now has been confirmed by the log.</summary>
+    private Action BeginOrderedRequest()
+    {
+        Command[] earlier = [.. _givenUp];
+        return () =>
+        {
+            foreach (Command command in earlier.Where(_givenUp.Remove))
+                Invariants.CommandSuperseded(this, command);
+        };
+    }
+}

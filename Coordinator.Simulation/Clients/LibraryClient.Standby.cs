@@ -1,0 +1,62 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Simulation.Clients;
+
+/// <summary>A wait that lasts as long as the session, as a standby candidate's does, and many requests behind it.</summary>
+internal sealed partial class LibraryClient
+{
+    /// <summary>The prefix of the re-entrant locks that only one client uses.</summary>
+    public const string NestedPrefix = "rw/nested/";
+
+    // Together they use more request ids than the cluster stores results for.
+    private const int NestedLoops = 8;
+    private const int NestedEntriesPerLoop = 70;
+
+    private int _nestedEntries;
+
+    /// <summary>Keeps the only permit of a semaphore and waits for a second one, so the wait needs no other client.</summary>
+    private void StandBy()
+    {
+        var request = new AcquireRequest { Kind = HoldingKind.Semaphore, Names = [$"standby/{Number}"], Permits = 1, Limit = 1 };
+        Action<Completion> again = completion => Later(completion is Completion.Acquired ? 1 : 2_000_000, StandBy);
+        Run(machine => machine.Submit(new AcquireOperation(request, Timeout.InfiniteTimeSpan), again, Now));
+    }
+
+    /// <summary>Retries until one round has completed, because a round ends early when its session is lost.</summary>
+    private void ScheduleNested() => Later(3_000_000, () =>
+    {
+        if (_nestedEntries >= NestedLoops * NestedEntriesPerLoop)
+            return;
+        if (!Holdings.Any(holding => holding.Name.StartsWith(NestedPrefix, StringComparison.Ordinal)))
+            EnterNested();
+        ScheduleNested();
+    });
+
+    private void EnterNested() => AcquireThen(new AcquireRequest { Names = [$"{NestedPrefix}{Number}"], IsReentrant = true }, outer =>
+    {
+        int running = NestedLoops;
+        _nestedEntries = 0;
+        for (int i = 0; i < NestedLoops; i++)
+            Enter(NestedEntriesPerLoop);
+
+        void Enter(int remaining)
+        {
+            if (remaining == 0 || outer.Node is null)
+            {
+                if (--running == 0)
+                    Submit(new ReleaseOperation(outer), _ => { });
+                return;
+            }
+            Submit(new AcquireOperation(outer.Request, TimeSpan.FromSeconds(2)), completion => Later(1, () =>
+            {
+                if (completion is Completion.Acquired { Holding: var inner })
+                {
+                    _nestedEntries++;
+                    Submit(new ReleaseOperation(inner), _ => { });
+                }
+                Enter(completion is Completion.Acquired ? remaining - 1 : 0);
+            }));
+        }
+    });
+}

@@ -1,0 +1,23 @@
+using Coordinator.Contracts;
+using Coordinator.Simulation.Clients;
+
+namespace Coordinator.Simulation.Invariants;
+
+/// <summary>A client enters a re-entrant lock in the session that holds it. In any other session it would wait for itself.</summary>
+internal sealed class ReentriesDoNotWait : Invariant
+{
+    protected override string Name => "re-entries do not wait";
+
+    public override void CommandSent(SimulatedClient client, Command command)
+    {
+        if (client is not LibraryClient library || command.AcquireLock is not { Name: var name }
+            || !name.StartsWith(LibraryClient.NestedPrefix, StringComparison.Ordinal))
+        {
+            return;
+        }
+        long[] holders = [.. library.Holdings.Where(holding => holding.Name == name).Select(holding => holding.Session.Id)];
+        Require(
+            holders.Length == 0 || holders.Contains(command.SessionId),
+            () => $"client {client.Number} enters {name} in session {command.SessionId}, and holds it in session {holders[0]}");
+    }
+}

@@ -1,0 +1,28 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+using Coordinator.Simulation.Clients;
+using Coordinator.Simulation.Cluster;
+
+namespace Coordinator.Simulation.Invariants;
+
+/// <summary>A downgrade never makes a lock shared while a handle of that grant reports that it is exclusive (rule 30).</summary>
+internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> world) : Invariant
+{
+    protected override string Name => "writers stay exclusive";
+
+    public override void Committed(PeerProcess process, CommittedEntry entry)
+    {
+        // Below that level, a downgrade applies to all holds of the session.
+        if (entry.Command is not { DowngradeLock.Name: var name } command || ledger.Level < FeatureLevels.HoldsApart)
+            return;
+        if (ledger.View(HoldingKind.Lock, name).Holders.Find(held => held.SessionId == command.SessionId) is not { IsShared: true } shared)
+            return;
+        foreach (LibraryClient client in world().Clients.OfType<LibraryClient>())
+        {
+            Holding? writer = client.Holdings.Where(client.Believes).FirstOrDefault(holding =>
+                !holding.IsShared && holding.Token == shared.Token && holding.Request.Kind == HoldingKind.Lock && holding.Name == name);
+            Require(writer is null, () => $"entry {entry.Index} makes {shared} shared, and client {client.Number} still has a write lock on it");
+        }
+    }
+}

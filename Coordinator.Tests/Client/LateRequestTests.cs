@@ -1,0 +1,300 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>Rule 30: a request that arrives late does not undo or overwrite a later one, whatever else the session waits for.</summary>
+public sealed class LateRequestTests
+{
+    public static TheoryData<int> Levels => [FeatureLevels.HoldsApart, FeatureLevels.ReleasesAlwaysPass, FeatureLevels.Known];
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void A_late_downgrade_does_not_share_the_next_write_lock(int level)
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
+        Holding first = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        CancelDelayed(cluster, client, Downgrade(first));
+
+        cluster.Submit(client, new ReleaseOperation(first));
+        Acquire(cluster, client, first.Request);
+        cluster.LetGo();
+
+        Assert.False(CanRead(cluster, "a"));
+    }
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void A_late_downgrade_of_a_released_reentry_does_not_share_the_outer_lock(int level)
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
+        AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
+        Acquire(cluster, client, request);
+        Holding inner = Acquire(cluster, client, request);
+        cluster.IsHeldBack = frame => frame.Command?.DowngradeLock is not null;
+        cluster.Submit(client, Downgrade(inner));
+
+        object released = cluster.Submit(client, new ReleaseOperation(inner));
+        cluster.LetGo();
+
+        Assert.IsType<Completion.Released>(client.Completed[released]);
+        Assert.False(CanRead(cluster, "a"));
+    }
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void A_late_downgrade_does_not_undo_a_later_upgrade(int level)
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
+        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        CancelDelayed(cluster, client, Downgrade(holding));
+        cluster.Submit(client, Downgrade(holding));
+
+        object upgraded = cluster.Submit(client, new AcquireOperation(holding, TimeSpan.FromSeconds(5)));
+        cluster.LetGo();
+
+        Assert.IsType<Completion.Acquired>(client.Completed[upgraded]);
+        Assert.False(CanRead(cluster, "a"));
+    }
+
+    [Fact]
+    public void A_canceled_downgrade_that_the_cluster_applies_leaves_a_shared_handle()
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
+        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        HoldingOperation downgrade = Downgrade(holding);
+
+        client.Submit(downgrade);
+        client.Cancel(downgrade);
+        cluster.Run();
+
+        Assert.True(CanRead(cluster, "a"));
+        Assert.True(holding.IsShared);
+    }
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void A_write_that_was_given_up_does_not_overwrite_a_later_one(int level)
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
+        CancelDelayed(cluster, client, Put("old"));
+
+        object confirmed = cluster.Submit(client, Put("new"));
+        Assert.IsType<Completion.Answered>(client.Completed[confirmed]);
+        cluster.LetGo();
+
+        Assert.Equal("new", ValueOf(cluster));
+    }
+
+    [Fact]
+    public void A_write_that_was_given_up_does_not_overwrite_a_later_one_while_an_earlier_write_is_open()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known);
+        MachineHost client = cluster.Add();
+        cluster.Submit(client, Put("first"));
+        cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() is "slow" or "old";
+        cluster.Submit(client, Put("slow", key: "other"));
+        WriteOperation old = Put("old");
+        cluster.Submit(client, old);
+        client.Cancel(old);
+
+        cluster.Submit(client, Put("new"));
+        cluster.LetGo();
+
+        Assert.Equal("new", ValueOf(cluster));
+    }
+
+    [Fact]
+    public void A_write_of_a_lost_session_does_not_overwrite_a_write_of_the_next_session()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known);
+        MachineHost client = cluster.Add();
+        // With a lock delay, the client leaves a lost session to expire instead of ending it.
+        Acquire(cluster, client, new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(1) });
+        cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() == "old";
+        object unknown = cluster.Submit(client, Put("old"));
+        client.Machine.HostLost(client.Opened[0], client.Now);
+
+        object confirmed = cluster.Submit(client, Put("new"));
+        Assert.IsType<Completion.OutcomeUnknown>(client.Completed[unknown]);
+        Assert.IsType<Completion.Answered>(client.Completed[confirmed]);
+        cluster.LetGo();
+
+        Assert.Equal("new", ValueOf(cluster));
+    }
+
+    [Fact]
+    public void A_read_shows_the_final_outcome_of_a_write_that_was_given_up()
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
+        cluster.Submit(client, Put("first"));
+        CancelDelayed(cluster, client, Put("late"));
+
+        object read = cluster.Submit(client, new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
+        Assert.Equal("first", Assert.IsType<Completion.Read>(client.Completed[read]).Answer.Entries[0].Value.ToStringUtf8());
+        cluster.LetGo();
+
+        Assert.Equal("first", ValueOf(cluster));
+    }
+
+    [Fact]
+    public void A_lock_is_not_released_before_a_write_that_was_given_up_under_it_is_revoked()
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
+        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        cluster.IsHeldBack = frame => frame.Command is { PutConfig: not null } or { CancelWait: not null };
+        WriteOperation write = Put("old");
+        cluster.Submit(client, write);
+        client.Cancel(write);
+
+        object released = cluster.Submit(client, new ReleaseOperation(holding));
+        Assert.False(CanRead(cluster, "a"));
+        cluster.LetGo();
+
+        Assert.IsType<Completion.Released>(client.Completed[released]);
+        Assert.True(CanRead(cluster, "a"));
+    }
+
+    [Fact]
+    public void A_late_proclamation_does_not_overwrite_a_later_one()
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
+        Holding leader = Acquire(cluster, client, new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"] });
+        CancelDelayed(cluster, client, Proclaim("old"));
+
+        cluster.Submit(client, Proclaim("new"));
+        cluster.LetGo();
+
+        QueryAnswer election = cluster.Group.State.Query(new Query { GetLock = new GetLock { Kind = HoldingKind.Election, Name = "e" } });
+        Assert.Equal("new", election.Locks[0].Holders[0].Value);
+
+        HoldingOperation Proclaim(string value) => new(leader, new Command { Proclaim = new Proclaim { Name = "e", Token = leader.Token, Value = value } });
+    }
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void A_reentrant_lock_can_be_entered_any_number_of_times_behind_a_long_wait(int level)
+    {
+        (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
+        AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
+        Acquire(cluster, client, request);
+
+        for (int i = 0; i < 1500; i++)
+            cluster.Submit(client, new ReleaseOperation(Acquire(cluster, client, request)));
+
+        Assert.Single(client.Opened);
+        Assert.Equal(0, cluster.Refusals);
+    }
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void A_long_wait_keeps_its_place_in_the_queue_across_connections(int level)
+    {
+        MachinesOnState cluster = new(level);
+        MachineHost holder = cluster.Add(), first = cluster.Add(), second = cluster.Add();
+        Holding held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
+        object firstWait = cluster.Submit(first, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
+        object secondWait = cluster.Submit(second, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
+        for (int i = 0; i < 1100; i++)
+            cluster.Submit(first, Put($"{i}"));
+        Reconnect(cluster, first);
+
+        cluster.Submit(holder, new ReleaseOperation(held));
+
+        Assert.IsType<Completion.Acquired>(first.Completed[firstWait]);
+        Assert.False(second.Completed.ContainsKey(secondWait));
+    }
+
+    [Fact]
+    public void A_long_wait_that_was_granted_while_the_client_was_disconnected_is_handed_out()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known);
+        MachineHost holder = cluster.Add(), client = cluster.Add();
+        Holding held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
+        object wait = cluster.Submit(client, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
+        cluster.Submit(client, Put("1"));
+        cluster.Submit(client, Put("2"));
+        client.Disconnect();
+        cluster.Submit(holder, new ReleaseOperation(held));
+        Assert.False(client.Completed.ContainsKey(wait));
+
+        Connect(cluster, client);
+
+        Assert.IsType<Completion.Acquired>(client.Completed[wait]);
+        Assert.Equal(1, cluster.Group.State.HoldingCount);
+    }
+
+    [Fact]
+    public void A_session_with_more_waits_than_its_window_holds_still_sends_requests()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known);
+        MachineHost holder = cluster.Add(), client = cluster.Add();
+        for (int i = 0; i < 1000; i++)
+        {
+            Acquire(cluster, holder, new AcquireRequest { Names = [$"a/{i}"] });
+            cluster.Submit(client, new AcquireOperation($"a/{i}", Timeout.InfiniteTimeSpan));
+        }
+
+        cluster.Submit(client, Put("sent"));
+
+        Assert.Equal("sent", ValueOf(cluster));
+        Assert.Single(client.Opened);
+    }
+
+    private static (MachinesOnState Cluster, MachineHost Client) StartWithStandby(int level)
+    {
+        MachinesOnState cluster = new(level);
+        Acquire(cluster, cluster.Add(), new AcquireRequest { Names = ["leader"] });
+        MachineHost client = cluster.Add();
+        cluster.Submit(client, new AcquireOperation("leader", Timeout.InfiniteTimeSpan));
+        cluster.Pass(TimeSpan.FromSeconds(2));
+        return (cluster, client);
+    }
+
+    /// <summary>Sends the operation over a connection that delays it until the test lets go, cancels it, and reconnects.</summary>
+    private static void CancelDelayed(MachinesOnState cluster, MachineHost client, Operation operation)
+    {
+        cluster.IsHeldBack = _ => true;
+        cluster.Submit(client, operation);
+        client.Cancel(operation);
+        client.Sent.Clear();
+        Assert.Single(cluster.HeldBack);
+        cluster.IsHeldBack = _ => false;
+        Reconnect(cluster, client);
+    }
+
+    private static void Reconnect(MachinesOnState cluster, MachineHost client)
+    {
+        client.Disconnect();
+        Connect(cluster, client);
+    }
+
+    private static void Connect(MachinesOnState cluster, MachineHost client)
+    {
+        cluster.Pass(TimeSpan.FromMilliseconds(100));
+        client.Connect();
+        cluster.Run();
+    }
+
+    private static Holding Acquire(MachinesOnState cluster, MachineHost client, AcquireRequest request)
+    {
+        object caller = cluster.Submit(client, new AcquireOperation(request, TimeSpan.FromSeconds(5)));
+        return Assert.IsType<Completion.Acquired>(client.Completed.GetValueOrDefault(caller)).Holding;
+    }
+
+    private static bool CanRead(MachinesOnState cluster, string name)
+    {
+        MachineHost reader = cluster.Add();
+        object caller = cluster.Submit(reader, new AcquireOperation(new AcquireRequest { Names = [name], IsShared = true }, TimeSpan.Zero));
+        return reader.Completed[caller] is Completion.Acquired;
+    }
+
+    private static string ValueOf(MachinesOnState cluster) =>
+        cluster.Group.State.Query(new Query { GetConfig = new GetConfig { Key = "k" } }).Entries[0].Value.ToStringUtf8();
+
+    private static HoldingOperation Downgrade(Holding holding) => new(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
+
+    private static WriteOperation Put(string value, string key = "k") =>
+        new(new Command { PutConfig = new PutConfig { Key = key, Value = Google.Protobuf.ByteString.CopyFromUtf8(value) } });
+}
