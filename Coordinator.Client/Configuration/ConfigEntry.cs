@@ -1,5 +1,8 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Coordinator.Contracts;
 
 namespace Coordinator.Client;
@@ -38,9 +41,20 @@ public sealed record ConfigEntry
     /// <summary>The value as UTF-8 text; bytes that are none become U+FFFD.</summary>
     public string GetString() => Encoding.UTF8.GetString(Value.Span);
 
-    /// <summary>The value as JSON.</summary>
-    /// <exception cref="JsonException">It is none, or none of a <typeparamref name="T"/>.</exception>
+    /// <summary>Deserializes the value from JSON by using reflection.</summary>
+    /// <exception cref="JsonException">The value is not valid JSON for <typeparamref name="T"/>.</exception>
+    [RequiresUnreferencedCode(JsonReflectionMessage)]
+    [RequiresDynamicCode(JsonReflectionMessage)]
     public T? GetJson<T>(JsonSerializerOptions? options = null) => JsonSerializer.Deserialize<T>(Value.Span, options);
+
+    /// <summary>Deserializes the value from JSON. This overload works in trimmed and Native AOT applications.</summary>
+    /// <param name="jsonTypeInfo">The metadata of <typeparamref name="T"/>, usually from a source-generated context.</param>
+    /// <exception cref="JsonException">The value is not valid JSON for <typeparamref name="T"/>.</exception>
+    [OverloadResolutionPriority(-1)] // A null argument selects the other overload.
+    public T? GetJson<T>(JsonTypeInfo<T> jsonTypeInfo) => JsonSerializer.Deserialize(Value.Span, jsonTypeInfo);
+
+    internal const string JsonReflectionMessage =
+        "JSON serialization by reflection can fail in trimmed and Native AOT applications. Use the overload that takes a JsonTypeInfo<T>.";
 
     internal static DateTimeOffset? TimeOf(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 

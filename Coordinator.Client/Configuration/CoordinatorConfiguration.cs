@@ -1,5 +1,7 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
@@ -44,8 +46,18 @@ public partial class CoordinatorConfiguration
         return new ConfigRevision(answer.Result.Revision, answer.Result.Version, answer.Position?.Group ?? 0);
     }
 
-    /// <summary>Stores <paramref name="value"/> as JSON.</summary>
+    /// <summary>Stores <paramref name="value"/> as JSON. This overload works in trimmed and Native AOT applications.</summary>
+    /// <param name="jsonTypeInfo">The metadata of <typeparamref name="T"/>, usually from a source-generated context.</param>
     /// <inheritdoc cref="PutAsync(string, string, PutOptions, CancellationToken)"/>
+    [OverloadResolutionPriority(-1)] // A null argument selects the other overload.
+    public virtual Task<ConfigRevision> PutJsonAsync<T>(
+        string key, T value, JsonTypeInfo<T> jsonTypeInfo, PutOptions? options = null, CancellationToken cancellationToken = default) =>
+        PutAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, jsonTypeInfo), WithContentType(options, "application/json"), cancellationToken);
+
+    /// <summary>Stores <paramref name="value"/> as JSON, which is serialized by using reflection.</summary>
+    /// <inheritdoc cref="PutAsync(string, string, PutOptions, CancellationToken)"/>
+    [RequiresUnreferencedCode(ConfigEntry.JsonReflectionMessage)]
+    [RequiresDynamicCode(ConfigEntry.JsonReflectionMessage)]
     public virtual Task<ConfigRevision> PutJsonAsync<T>(
         string key, T value, PutOptions? options = null, JsonSerializerOptions? json = null,
         CancellationToken cancellationToken = default) =>

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
@@ -30,12 +31,12 @@ internal sealed record StoredRelease
     private const string KeyEnd = "~release";
     private const string CheckEnd = "~check-";
 
-    private static readonly JsonSerializerOptions Json = new(JsonSerializerDefaults.Web)
+    private static readonly JsonTypeInfo<StoredRelease> Json = new StoredReleaseJsonContext(new JsonSerializerOptions(JsonSerializerDefaults.Web)
     {
-        Converters = { new JsonStringEnumConverter(JsonNamingPolicy.CamelCase) },
+        Converters = { new JsonStringEnumConverter<ReleaseState>(JsonNamingPolicy.CamelCase) },
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-    };
+    }).StoredRelease;
 
     public required string Id { get; init; }
 
@@ -46,14 +47,15 @@ internal sealed record StoredRelease
     /// <summary>The label of the instances that have it before all others; null: there are none.</summary>
     public string? First { get; init; }
 
-    public string By { get; init; } = "";
+    // By and Changes have setters because the generated deserializer discards the default of an init-only property.
+    public string By { get; set; } = "";
 
     public DateTimeOffset At { get; init; }
 
     /// <summary>Why it was dropped.</summary>
     public string? Reason { get; init; }
 
-    public IReadOnlyList<StoredChange> Changes { get; init; } = [];
+    public IReadOnlyList<StoredChange> Changes { get; set; } = [];
 
     /// <summary>Whether these follow a setting that it changes.</summary>
     public bool Concerns(InstanceSummary instances) => Changes.Any(change => change.Key.StartsWith(instances.Prefix, StringComparison.Ordinal));
@@ -70,7 +72,7 @@ internal sealed record StoredRelease
     {
         try
         {
-            StoredRelease? release = JsonSerializer.Deserialize<StoredRelease>(entry.Value.Span, Json);
+            StoredRelease? release = JsonSerializer.Deserialize(entry.Value.Span, Json);
             string name = ReleaseNames.SettingsOf(entry.Key);
             // Whoever may write the key may change what is below the prefix, and nothing else.
             return release is { Id.Length: > 0, Prefix: not null, Changes: not null }
@@ -87,6 +89,9 @@ internal sealed record StoredRelease
 
     public byte[] ToBytes() => JsonSerializer.SerializeToUtf8Bytes(this, Json);
 }
+
+[JsonSerializable(typeof(StoredRelease))]
+internal sealed partial class StoredReleaseJsonContext : JsonSerializerContext;
 
 /// <param name="Revision">That has last put the key when the release was made; 0: there was none.</param>
 /// <param name="Before">Null: there was no such key.</param>
