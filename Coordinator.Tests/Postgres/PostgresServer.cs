@@ -68,7 +68,8 @@ public sealed class PostgresServer : IAsyncLifetime
         if (_other is not null)
             await _other.DisposeAsync();
         await (_admin?.DisposeAsync() ?? ValueTask.CompletedTask);
-        await KillAsync();
+        await EndAsync("QUIT");
+        RemoveSharedMemory(_folder);
         Directory.Delete(_folder, recursive: true);
     }
 
@@ -213,6 +214,8 @@ public sealed class PostgresServer : IAsyncLifetime
         string[] arguments =
         [
             "-D", DataFolder, "-k", _folder, "-c", "listen_addresses=", "-c", "logging_collector=on",
+            // These segments are files in the data directory, so a killed server leaves none in /dev/shm.
+            "-c", "dynamic_shared_memory_type=mmap",
             .. settings.SelectMany(setting => new[] { "-c", setting }),
         ];
         _process?.Dispose();
@@ -229,6 +232,9 @@ public sealed class PostgresServer : IAsyncLifetime
         if (_process is { HasExited: false } running)
         {
             Signal(running.Id, signal);
+            // A test may have paused the server.
+            if (signal == "QUIT")
+                Signal(running.Id, "CONT");
             await running.WaitForExitAsync();
         }
     }
@@ -305,6 +311,7 @@ public sealed class PostgresServer : IAsyncLifetime
                 Signal(pid, "KILL");
             }
 
+            RemoveSharedMemory(folder);
             try
             {
                 Directory.Delete(folder, recursive: true);
@@ -314,6 +321,17 @@ public sealed class PostgresServer : IAsyncLifetime
                 // Its last backends are still ending; the next run removes it.
             }
         }
+    }
+
+    /// <summary>Removes the System V segment that a killed server leaves behind. Its lock file names the segment in line 7.</summary>
+    private static void RemoveSharedMemory(string folder)
+    {
+        string pidFile = Path.Combine(folder, "data", "postmaster.pid");
+        if (!File.Exists(pidFile) || File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
+            return;
+        // By key, which is the inode of the data directory: after a reboot, the id could name another program's segment.
+        using Process remove = Process.Start(new ProcessStartInfo("ipcrm", ["-M", key]) { RedirectStandardError = true })!;
+        remove.WaitForExit();
     }
 
     private static bool IsAlive(string processId, string startTime)
