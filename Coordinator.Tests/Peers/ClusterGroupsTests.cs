@@ -186,9 +186,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
             ClusterAnswer answer = await _silos.On("a").Gateways[group].AdministerAsync(request, limit.Token);
             if (answer.Error == ErrorCode.Ok)
                 return;
-            Assert.Contains(
-                answer.Error,
-                (ErrorCode[])[ErrorCode.SiloUnreachable, ErrorCode.PeerChangeInProgress, ErrorCode.NoQuorum, ErrorCode.NotLeader, ErrorCode.OutcomeUnknown]);
+            Assert.True(PeerChangeErrors.IsRetryable(answer.Error), $"{answer.Error}: {answer.Message}");
             await Task.Delay(50, limit.Token);
         }
     }

@@ -324,7 +324,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         while (true)
         {
             ClusterAnswer answer = await ask();
-            if (answer.Error is not (ErrorCode.PeerChangeInProgress or ErrorCode.NoQuorum or ErrorCode.NotLeader or ErrorCode.OutcomeUnknown))
+            if (!PeerChangeErrors.IsRetryable(answer.Error))
                 return answer;
             await Task.Delay(20, patience.Token);
         }

@@ -85,10 +85,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
             ClusterAnswer answer = await AskAsync(asked, request);
             if (answer.Error == ErrorCode.Ok)
                 return answer.PeerId;
-            Assert.True(
-                answer.Error is ErrorCode.PeerChangeInProgress or ErrorCode.OutcomeUnknown or ErrorCode.SiloUnreachable
-                    or ErrorCode.NoQuorum or ErrorCode.NotLeader or ErrorCode.Stopping,
-                $"{answer.Error}: {answer.Message}");
+            Assert.True(PeerChangeErrors.IsRetryable(answer.Error), $"{answer.Error}: {answer.Message}");
             await Task.Delay(50, limit.Token);
         }
     }
