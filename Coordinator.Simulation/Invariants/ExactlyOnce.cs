@@ -18,7 +18,7 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
-        if (entry is { Command: { CancelWait: { } cancel } revoke, Result.Outcome: Outcome.Cancelled })
+        if (entry.Command is { CancelWait: { } cancel } revoke)
             _revoked.Add((revoke.SessionId, cancel.RequestId));
         if (entry.Command is not { } command || !IsWrite(command) || !HoldingLedger.IsExecuted(entry.Result.Error))
             return;
@@ -40,7 +40,8 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
     {
         if (command.RequestId == 0 || command.OperationCase is Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession)
             return;
-        if (answer.Result.Error == ErrorCode.RequestMismatch && _revoked.Contains((command.SessionId, command.RequestId)))
+        // The client ignores the response to a late copy of a request that it has revoked (rule 30).
+        if (answer.Result.Error is ErrorCode.RequestMismatch or ErrorCode.RequestIdStale && _revoked.Contains((command.SessionId, command.RequestId)))
             return;
         Require(
             answer.Result.Error is ErrorCode.RequestIdStale or ErrorCode.MemberNotUpgraded || ledger.HasExecuted(command.SessionId, command.RequestId),
