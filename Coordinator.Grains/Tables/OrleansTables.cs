@@ -18,7 +18,9 @@ public static partial class OrleansTables
 
     internal const string Schema = "coordinator_orleans";
     private const string PoolSizeKey = "Maximum Pool Size";
+    private const string LifetimeKey = "Connection Lifetime";
     private const int ConnectionsMax = 4;
+    private const int LifetimeSeconds = 60;
     private const long AdvisoryLock = 0x436f_6f72_644f_726c;
 
     private static readonly TimeSpan OpenAgain = TimeSpan.FromSeconds(1);
@@ -43,6 +45,9 @@ public static partial class OrleansTables
         // What it says of their number was meant for the application's.
         if (application is not null)
             (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize) = (true, 0, ConnectionsMax);
+        // Without a limit, a busy connection would stay with a database that was made read-only and replaced.
+        if (!builder.ShouldSerialize(LifetimeKey))
+            builder.ConnectionLifetime = LifetimeSeconds;
         return ConnectionSettings.Source(builder.ConnectionString, application);
     }
 

@@ -10,7 +10,8 @@ internal static class ConnectionSettings
 {
     // Session defaults sent at start-up: they win over ALTER ROLE and ALTER DATABASE, and a transaction pooler refuses
     // them. The planner's settings keep the prepared statements on the primary keys, whatever the statistics say of
-    // tables that were just created or emptied.
+    // tables that were just created or emptied. Do not add default_transaction_read_only: operators use it to freeze a
+    // database that another one replaces.
     private const string SessionDefaults =
         """
         -c synchronous_commit=on
@@ -18,7 +19,6 @@ internal static class ConnectionSettings
         -c lock_timeout=0
         -c idle_in_transaction_session_timeout=5s
         -c default_transaction_isolation=read\ committed
-        -c default_transaction_read_only=off
         -c default_transaction_deferrable=off
         -c client_min_messages=warning
         -c tcp_keepalives_idle=4
@@ -111,7 +111,7 @@ internal static class ConnectionSettings
             return builder.Build();
         builder.ConnectionStringBuilder.TargetSessionAttributes = null;
         builder.ConnectionStringBuilder.HostRecheckSeconds = HostRecheckSeconds;
-        return builder.BuildMultiHost().WithTargetSession(TargetSessionAttributes.Primary);
+        return builder.BuildMultiHost().WithTargetSession(TargetSessionAttributes.ReadWrite);
     }
 
     private static bool IsUnixSocket(string host) => Path.IsPathRooted(host) || host.StartsWith('@');

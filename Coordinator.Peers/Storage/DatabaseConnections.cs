@@ -20,6 +20,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private readonly TimeProvider _time;
     private volatile IReadOnlyList<string> _refusals = [];
     private volatile PostgresNotice? _warning;
+    private int _generation;
 
     public DatabaseConnections(PeerDatabaseOptions options, TimeProvider time)
     {
@@ -41,6 +42,22 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         get => _refusals;
         set => _refusals = value;
+    }
+
+    /// <summary>
+    /// Increases with each <see cref="Discard"/>. A caller that keeps a connection reads the value before it connects, and
+    /// reconnects when the value has changed.
+    /// </summary>
+    public int Generation => Volatile.Read(ref _generation);
+
+    /// <summary>
+    /// Retires all connections because the database has become read-only. New connections reach the database that
+    /// replaces it, through another host of the connection string or a changed DNS record.
+    /// </summary>
+    public void Discard()
+    {
+        _source.Clear();
+        Interlocked.Increment(ref _generation);
     }
 
     /// <summary>Keeps the last warning of the server that casts no doubt on a commit, until the check tells it.</summary>
@@ -102,6 +119,11 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         {
             throw new CorruptRowException(damage);
         }
+        catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.ReadOnlySqlTransaction)
+        {
+            Discard();
+            throw;
+        }
         finally
         {
             _shared.Release();
@@ -121,7 +143,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     public ValueTask DisposeAsync() => _source.DisposeAsync();
 
     internal static DatabaseRefusedException Refused(IReadOnlyList<string> refusals) =>
-        new($"The PostgreSQL server is refused: {string.Join("; ", refusals)}.");
+        new($"The PostgreSQL server is refused: {string.Join("; ", refusals)}.") { Refusals = refusals };
 
     private static async Task VerifyAsync(NpgsqlConnection connection)
     {

@@ -12,6 +12,9 @@ public class DatabaseRefusedException : Exception
         : base(message, inner)
     {
     }
+
+    /// <summary>The server requirements that are not met, or null if the database was rejected for another reason.</summary>
+    internal IReadOnlyList<string>? Refusals { get; init; }
 }
 
 /// <summary>The schema was written by a newer version of this program.</summary>

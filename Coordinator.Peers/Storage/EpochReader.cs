@@ -17,6 +17,7 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
     private bool _running;
     private bool _disposed;
     private NpgsqlCommand? _command;
+    private int _generation;
 
     public Task<EpochReading?> ReadAsync()
     {
@@ -79,6 +80,12 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
                 throw DatabaseConnections.Refused(refusals);
             }
 
+            if (connections.Generation is var generation && generation != _generation)
+            {
+                _generation = generation;
+                await DropAsync();
+            }
+
             _command ??= await PrepareAsync();
             NpgsqlCommand command = _command;
             return await Watchdog.RunAsync(
@@ -97,7 +104,7 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
     {
         NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         var command = new NpgsqlCommand(
-            "SELECT group_id, peer_id, epoch, pg_is_in_recovery() FROM coordinator.peer", connection);
+            "SELECT group_id, peer_id, epoch, current_setting('transaction_read_only')::boolean FROM coordinator.peer", connection);
         try
         {
             await Watchdog.RunAsync(
@@ -118,8 +125,8 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
         }
     }
 
-    // A standby answers with the past: only the primary's word counts.
-    private static async Task<EpochReading?> SelectAsync(NpgsqlCommand command)
+    // A standby or a read-only database may be behind the database that accepts writes, so its epochs prove nothing.
+    private async Task<EpochReading?> SelectAsync(NpgsqlCommand command)
     {
         var epochs = new Dictionary<PeerKey, long>();
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
@@ -130,7 +137,13 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
             epochs.Add(new PeerKey(reader.GetInt32(0), new PeerId(reader.GetInt64(1))), reader.GetInt64(2));
         }
 
-        return primary ? new EpochReading(epochs) : null;
+        if (!primary)
+        {
+            connections.Discard();
+            return null;
+        }
+
+        return new EpochReading(epochs);
     }
 
     private async Task DropAsync()

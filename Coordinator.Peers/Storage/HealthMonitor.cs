@@ -74,7 +74,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
         }
         catch (DatabaseRefusedException e)
         {
-            return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = [e.Message] };
+            return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = e.Refusals ?? [e.Message] };
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
@@ -91,6 +91,11 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private async Task<DatabaseHealth> ReadAsync(NpgsqlConnection connection)
     {
         ServerRequirements settings = await ServerRequirements.ReadAsync(connection);
+        if (settings.IsReadOnly)
+        {
+            _connections.Discard();
+        }
+
         await using var command = new NpgsqlCommand(
             """
             SELECT max(extract(epoch FROM clock_timestamp() - since))::float8 FROM (

@@ -16,13 +16,25 @@ internal sealed record ServerRequirements(
     private const int ServerVersionMin = 140000;
     private const int TimeoutSeconds = 5;
 
+    /// <summary>Whether this session, or a new session with the same connection string, is read-only by default.</summary>
+    public bool IsReadOnly { get; init; }
+
     public static async Task<ServerRequirements> ReadAsync(NpgsqlConnection connection)
     {
+        // ALTER DATABASE and ALTER ROLE do not change open sessions, so the query looks up the default for a new one.
+        // A role's setting overrides a database's, and the connection string overrides both.
         await using var command = new NpgsqlCommand(
             """
             SELECT current_setting('synchronous_commit'), current_setting('fsync'), current_setting('full_page_writes'),
                    pg_is_in_recovery(), pg_backend_pid(), current_setting('statement_timeout'),
-                   current_setting('server_version_num')::int
+                   current_setting('server_version_num')::int,
+                   s.setting::boolean OR s.source <> 'client' AND coalesce((
+                       SELECT split_part(entry, '=', 2)::boolean FROM pg_db_role_setting d, unnest(d.setconfig) AS entry
+                       WHERE split_part(entry, '=', 1) = s.name
+                         AND d.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+                         AND d.setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user))
+                       ORDER BY d.setrole DESC, d.setdatabase DESC LIMIT 1), false)
+            FROM pg_settings s WHERE s.name = 'default_transaction_read_only'
             """,
             connection);
         command.CommandTimeout = TimeoutSeconds;
@@ -30,7 +42,10 @@ internal sealed record ServerRequirements(
         await reader.ReadAsync();
         return new ServerRequirements(
             reader.GetString(0), reader.GetString(1), reader.GetString(2), reader.GetBoolean(3), reader.GetInt32(4),
-            connection.ProcessID, reader.GetString(5), reader.GetInt32(6));
+            connection.ProcessID, reader.GetString(5), reader.GetInt32(6))
+        {
+            IsReadOnly = reader.GetBoolean(7),
+        };
     }
 
     /// <summary>Why this server must not be written to; empty when it may.</summary>
@@ -55,6 +70,10 @@ internal sealed record ServerRequirements(
         if (InRecovery)
         {
             refusals.Add("the server is in recovery (a standby): connect to the primary");
+        }
+        else if (IsReadOnly)
+        {
+            refusals.Add("the database is read-only (default_transaction_read_only is on): connect to the database that accepts writes");
         }
 
         // Asked for at start-up by this very session: other values mean that something in between dropped them.

@@ -24,6 +24,7 @@ internal sealed class SharedWriter : IAsyncDisposable
 
     private readonly Task _loop;
     private WriteStatement? _statement;
+    private int _generation;
 
     public SharedWriter(DatabaseConnections connections, PeerDatabaseOptions options, ILogger log)
     {
@@ -141,9 +142,10 @@ internal sealed class SharedWriter : IAsyncDisposable
 
     private async ValueTask PrepareAsync(IReadOnlyList<PeerWrite> writes)
     {
+        int generation = _connections.Generation;
         try
         {
-            if (_statement is { } prepared && await prepared.IsOutdatedAsync(writes, _connections))
+            if (_statement is { } prepared && (generation != _generation || await prepared.IsOutdatedAsync(writes, _connections)))
                 await DropStatementAsync();
         }
         catch
@@ -152,6 +154,7 @@ internal sealed class SharedWriter : IAsyncDisposable
             throw;
         }
 
+        _generation = generation;
         _statement ??= await WriteStatement.PrepareAsync(_connections);
     }
 

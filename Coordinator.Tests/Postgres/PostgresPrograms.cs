@@ -12,6 +12,10 @@ internal static class PostgresPrograms
 
     public static string Folder { get; } = FindFolder();
 
+    /// <summary>The directory with all programs of the installation. <see cref="Folder"/> may contain only links to some.</summary>
+    public static string InstallationFolder { get; } =
+        Path.GetDirectoryName(File.ResolveLinkTarget(Path.Combine(Folder, "postgres"), returnFinalTarget: true)?.FullName) ?? Folder;
+
     private static bool IsRoot => Environment.IsPrivilegedProcess;
 
     public static ProcessStartInfo StartInfo(string program, params string[] arguments)

@@ -189,7 +189,50 @@ public sealed class PostgresServer : IAsyncLifetime
         await StartAsync();
     }
 
+    /// <summary>The libpq connection string of a database.</summary>
+    public string ConnectionInfo(string database) => $"host={SocketFolder} port=5432 user={UserName} password={Password} dbname={database}";
+
+    /// <summary>Runs <c>pg_dump</c>.</summary>
+    /// <returns>The path of the archive, which is deleted together with the server.</returns>
+    public async Task<string> DumpAsync(string database, params string[] options)
+    {
+        string archive = Path.Combine(_folder, $"{Guid.NewGuid():N}.dump");
+        await RunAsync("pg_dump", ["--format=custom", "--file", archive, "--dbname", ConnectionInfo(database), .. options]);
+        return archive;
+    }
+
+    /// <summary>Runs <c>pg_restore</c>.</summary>
+    public Task RestoreAsync(string database, string archive, params string[] options) =>
+        RunAsync("pg_restore", ["--exit-on-error", "--dbname", ConnectionInfo(database), .. options, archive]);
+
+    /// <summary>Moves all databases to a new cluster of the same version with <c>pg_upgrade</c>.</summary>
+    public async Task UpgradeAsync()
+    {
+        await StopAsync();
+        string old = Path.Combine(_folder, "old"), programs = PostgresPrograms.InstallationFolder;
+        Directory.Move(DataFolder, old);
+        await MakeAsync(_folder);
+        // pg_upgrade creates its sockets and scripts in the working directory.
+        await PostgresPrograms.RunAsync(
+            "sh", "-c", "cd \"$0\" && exec env \"$@\"", _folder, $"PGPASSWORD={Password}",
+            Path.Combine(programs, "pg_upgrade"), "--link", "-U", UserName, "-b", programs, "-B", programs, "-d", old, "-D", DataFolder);
+        Directory.Delete(old, recursive: true);
+        await StartAsync();
+    }
+
+    /// <summary>Freezes all rows and skips so many transaction ids that every stored id appears to be in the future.</summary>
+    public async Task WrapTransactionIdsAsync()
+    {
+        await RunAsync("vacuumdb", "--all", "--freeze", "--maintenance-db", ConnectionInfo("postgres"));
+        await StopAsync();
+        await RunAsync("pg_resetwal", "-e", "1", "-x", "0xC0000000", "-u", "0xC0000000", DataFolder);
+        await StartAsync();
+    }
+
     public static void Signal(int processId, string signal) => PostgresPrograms.Signal(processId, signal);
+
+    private static Task RunAsync(string program, params string[] arguments) =>
+        PostgresPrograms.RunAsync(Path.Combine(PostgresPrograms.InstallationFolder, program), arguments);
 
     private async Task CopyAsync(PostgresServer primary)
     {
@@ -202,7 +245,8 @@ public sealed class PostgresServer : IAsyncLifetime
         await primary.StartAsync();
     }
 
-    private async Task ExecuteAsync(string sql)
+    /// <summary>Runs a statement in the maintenance database.</summary>
+    public async Task ExecuteAsync(string sql)
     {
         await StartAsync();
         await using var command = new NpgsqlCommand(sql, _admin);

@@ -1,0 +1,95 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
+using Coordinator.Tests.Postgres;
+using Npgsql;
+
+namespace Coordinator.Tests.Storage;
+
+/// <summary>A database that an operator has made read-only is treated as a standby (rule 7).</summary>
+public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(server)
+{
+    private const string ReadOnly = "SET default_transaction_read_only = on";
+    private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(50);
+
+    [Fact]
+    public async Task A_read_only_database_is_not_opened()
+    {
+        await OpenBootstrappedAsync();
+        await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+
+        DatabaseRefusedException rejection = await Assert.ThrowsAsync<DatabaseRefusedException>(() => OpenAsync());
+
+        Assert.Contains("default_transaction_read_only", rejection.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_server_that_becomes_read_only_confirms_no_write_and_no_read_until_it_is_writable_again()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer peer = await ActivateAsync(database);
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
+        Assert.NotNull(await database.ReadEpochsAsync());
+        try
+        {
+            await ReconfigureAsync(ReadOnly, "on");
+
+            Assert.Null(await database.ReadEpochsAsync());
+            Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
+            Assert.IsType<ActivationResult.Unavailable>(await ReactivateAsync(database, peer, 1));
+        }
+        finally
+        {
+            await ReconfigureAsync("RESET default_transaction_read_only", "off");
+        }
+
+        await UntilAsync(async () => await ReactivateAsync(database, peer, 1) is ActivationResult.Activated, "the reactivation");
+    }
+
+    [Fact]
+    public async Task Open_connections_leave_a_database_that_becomes_read_only_for_the_host_that_accepts_writes()
+    {
+        PostgresServer green = await Server.OtherAsync();
+        await green.ExecuteAsync($"CREATE DATABASE {Database}");
+        await green.ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+        string hosts = Server.ConnectionString(Database, $"{Server.SocketFolder},{green.SocketFolder}");
+        await using NpgsqlDataSource login = NpgsqlDataSource.Create(hosts);
+        PeerDatabase database = await OpenBootstrappedAsync(Options() with { ConnectionString = hosts, DataSource = login, CheckInterval = Often });
+        LoadedPeer peer = await ActivateAsync(database);
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
+        Assert.NotNull(await database.ReadEpochsAsync());
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check");
+        long blue = database.Health.System;
+        string dump = await Server.DumpAsync(Database);
+        await green.ExecuteAsync($"ALTER DATABASE {Database} RESET default_transaction_read_only");
+        await green.RestoreAsync(Database, dump);
+
+        // The statement changes the default of new sessions only.
+        await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+
+        await UntilAsync(() => Task.FromResult(database.Health is { Refusals.Count: 0 } health && health.System != blue), "the move to the other host");
+        peer = Activated(await ReactivateAsync(database, peer, 1));
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(12))));
+        Assert.Equal(peer.Epoch, (await database.ReadEpochsAsync())?.EpochOf(peer.Key));
+        Assert.Equal(1, await QueryAsync<long>("SELECT max(write_seq) FROM coordinator.peer"));
+    }
+
+    [Fact]
+    public async Task A_role_setting_or_the_connection_string_overrides_a_read_only_default()
+    {
+        await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+        await OpenAsync(Options() with { ConnectionString = Server.ConnectionString(Database) + ";Options=-c default_transaction_read_only=off" });
+
+        await ExecuteAsync($"ALTER ROLE CURRENT_USER IN DATABASE {Database} SET default_transaction_read_only = false");
+        await ActivateAsync(await OpenBootstrappedAsync());
+    }
+
+    private async Task ReconfigureAsync(string change, string expected)
+    {
+        await ExecuteAsync($"ALTER SYSTEM {change}");
+        await ExecuteAsync("SELECT pg_reload_conf()");
+        await UntilAsync($"SELECT current_setting('default_transaction_read_only') = '{expected}'");
+
+        // The server accepts a connection only after it has signaled all existing sessions.
+        await (await Server.ConnectAsync(Database)).DisposeAsync();
+    }
+}
