@@ -123,7 +123,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             ? AbsentPeer.Lost(_silo.Locations.IsShared
                 ? $"{database} has lost it; another one takes its place."
                 : $"{database} does not have it any more: replace it.")
-            : AbsentPeer.Unknown(_silo.DatabaseAt(member.Silo) is null ? $"{database} is not reached." : "No silo runs it now.");
+            : AbsentPeer.Unknown(_silo.DatabaseAt(member.Silo) is null ? $"{database} is unreachable or damaged." : "No silo runs it now.");
     }
 
     public async Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)

@@ -56,8 +56,18 @@ internal sealed partial class OrleansFounding
             return null;
         _bootstrap = bootstrap;
         foreach (StoredSilo location in stored)
-            await SettleAsync(location, cancellationToken);
-        _late = [.. claims.Where(claim => stored.All(one => one.SiloId != claim.Place))];
+        {
+            try
+            {
+                await SettleAsync(location, cancellationToken);
+            }
+            catch (Exception e) when (e is not AlreadyBootstrappedException && DatabaseConnections.IsFault(e))
+            {
+                // A damaged or failing database is retried like an unreachable one. The other databases may be a quorum.
+                OrleansLog.DatabaseWaits(log, location.SiloId, e.Message);
+            }
+        }
+        _late = [.. claims.Where(claim => !IsSettled(claim.Place))];
         foreach (Claim late in _late)
             LearnFounded(late.Place);
         return new Guid(bootstrap.ClusterId.Span);
@@ -90,6 +100,7 @@ internal sealed partial class OrleansFounding
     private async Task FollowAsync(Claim late, CancellationToken cancellationToken)
     {
         Task<StoredSilo> claimed = late.Stored;
+        string? logged = null;
         while (true)
         {
             try
@@ -108,7 +119,8 @@ internal sealed partial class OrleansFounding
             }
             catch (Exception e) when (DatabaseConnections.IsFault(e) || e is AlreadyBootstrappedException)
             {
-                OrleansLog.DatabaseWaits(log, late.Place, e.Message);
+                if (e.Message != logged)
+                    OrleansLog.DatabaseWaits(log, late.Place, logged = e.Message);
             }
             await Task.Delay(AskAgain, time, cancellationToken);
             claimed = ClaimAsync(late.Place, cancellationToken);

@@ -133,7 +133,7 @@ internal sealed class HostedPeer : IAsyncDisposable
             // A late message has activated the grain of a peer that has left.
             BeginLeaving(PeerLoop.HasLeft);
         }
-        catch (GroupStartException e)
+        catch (Exception e) when (e is GroupStartException or CorruptRowException)
         {
             GiveUp(e.Message);
         }
