@@ -247,8 +247,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         return own;
     }
 
-    private RenewableWitness Renewable(PeerKey key, Guid storageId) => new(
-        key, _witnesses!.Of(key, storageId), Options.WitnessFolder is { } folder ? new WitnessFile(folder, storageId) : null, _log);
+    private RenewableWitness Renewable(PeerKey key, Guid storageId) => new(_witnesses!, key, storageId, Options.WitnessFolder, _log);
 
     /// <summary>As in <see cref="SiloFacts.Unreached"/>.</summary>
     private string DatabaseOf(PeerKey key) => Locations.IsShared ? "" : Locations.Find(key) ?? "";

@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
@@ -8,15 +9,26 @@ namespace Coordinator.Grains.Orleans;
 /// The witness of a group's only peer: a row in the peer's own database, and a file where the machine keeps one. The row goes back in time together with the
 /// peer, but then it names another moment of the server than the server's own. The file tells what the row can't: that the server itself was put back.
 /// </summary>
-/// <param name="file">Null: the machine keeps none, as a container.</param>
-internal sealed class RenewableWitness(PeerKey key, IWitness row, IWitness? file, ILogger log) : IWitness
+/// <remarks>
+/// A second row, with peer id 0, holds the <see cref="DatabaseMoment.Origin"/> in its <c>system_id</c> column. Earlier
+/// versions never read or overwrite that row, so it needs no schema step and stays valid while they run the peer.
+/// </remarks>
+/// <param name="folder">The directory of the file, or null if the machine keeps no file.</param>
+internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IWitness
 {
+    private readonly IWitness _row = table.Of(key, storageId);
+    private readonly IWitness _originRow = table.Of(key with { Peer = PeerId.None }, storageId);
+    private readonly WitnessFile? _file = folder is null ? null : new WitnessFile(folder, storageId);
     private long _epochInRow = -1;
+    private long _originInRow;
 
     /// <returns>Its moment is the row's.</returns>
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
-        StorageWitness? stored = await row.ReadAsync(cancellationToken);
+        StorageWitness? stored = await _row.ReadAsync(cancellationToken);
+        _originInRow = (await _originRow.ReadAsync(cancellationToken))?.Moment.System ?? 0;
+        if (stored is not null)
+            stored = stored with { Moment = stored.Moment with { Origin = _originInRow } };
         StorageWitness? kept = await ReadFileAsync(cancellationToken);
         if (stored is null || kept is null)
             return stored ?? (kept is null ? null : kept with { Moment = default });
@@ -25,9 +37,9 @@ internal sealed class RenewableWitness(PeerKey key, IWitness row, IWitness? file
 
     public async Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken)
     {
-        await row.PrepareAsync(moment, cancellationToken);
-        if (file is not null)
-            await file.PrepareAsync(moment, cancellationToken);
+        await Task.WhenAll(_row.PrepareAsync(moment, cancellationToken), WriteOriginAsync(epoch: 0, moment.Origin, cancellationToken));
+        if (_file is not null)
+            await _file.PrepareAsync(moment, cancellationToken);
     }
 
     /// <summary>The row is written with each activation alone, since what it knows of single writes goes back with them.</summary>
@@ -35,26 +47,37 @@ internal sealed class RenewableWitness(PeerKey key, IWitness row, IWitness? file
     {
         if (witness.Mark.Epoch != _epochInRow || witness.Verdict is not null)
         {
-            StorageMark held = await row.WriteAsync(witness, cancellationToken);
+            StorageMark held = await _row.WriteAsync(witness, cancellationToken);
             if (!witness.Mark.Covers(held))
                 return held;
+            await WriteOriginAsync(witness.Mark.Epoch, witness.Moment.Origin, cancellationToken);
             _epochInRow = witness.Mark.Epoch;
         }
-        return file is null ? witness.Mark : await file.WriteAsync(witness, cancellationToken);
+        return _file is null ? witness.Mark : await _file.WriteAsync(witness, cancellationToken);
     }
 
     public async Task DeleteAsync(CancellationToken cancellationToken)
     {
-        await row.DeleteAsync(cancellationToken);
-        if (file is not null)
-            await file.DeleteAsync(cancellationToken);
+        await _row.DeleteAsync(cancellationToken);
+        await _originRow.DeleteAsync(cancellationToken);
+        if (_file is not null)
+            await _file.DeleteAsync(cancellationToken);
+    }
+
+    /// <summary>The epoch keeps a late write of an earlier activation from overwriting the origin.</summary>
+    private async Task WriteOriginAsync(long epoch, long origin, CancellationToken cancellationToken)
+    {
+        if (origin == _originInRow)
+            return;
+        await _originRow.WriteAsync(new StorageWitness(new StorageMark(storageId, epoch, 0), new DatabaseMoment(origin, 0, 0)), cancellationToken);
+        _originInRow = origin;
     }
 
     private async Task<StorageWitness?> ReadFileAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return file is null ? null : await file.ReadAsync(cancellationToken);
+            return _file is null ? null : await _file.ReadAsync(cancellationToken);
         }
         catch (Exception e) when (e is CorruptRowException or IOException or UnauthorizedAccessException)
         {

@@ -19,7 +19,10 @@ internal static class PeerActivation
     {
         // Read before the activation, so that it tells of earlier ones only.
         IWitness? witness = options.Of(key, storageId);
-        var evidence = new StorageEvidence(await ReadAsync(key, witness, log, cancellationToken))
+        StorageWitness? known = await ReadAsync(key, witness, log, cancellationToken);
+        if (options is { Renews: true, TrustStorage: false } && known is { Moment.Origin: 0, Verdict: null })
+            known = await CheckForRestoreAsync(key, known, witness!, database, time, log, cancellationToken);
+        var evidence = new StorageEvidence(known)
         {
             IsTrusted = options.TrustStorage,
             IsShared = options.IsShared,
@@ -54,6 +57,31 @@ internal static class PeerActivation
         }
     }
 
+    /// <summary>
+    /// Checks whether storage without a recorded origin was restored from a dump. The activation erases the evidence, so
+    /// the verdict is stored first.
+    /// </summary>
+    private static async Task<StorageWitness> CheckForRestoreAsync(
+        PeerKey key, StorageWitness known, IWitness witness, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                if (!await database.IsUnusedRestoreAsync(key, cancellationToken))
+                    return known;
+                StorageWitness restored = known with { Verdict = StorageRenewal.Copied };
+                await witness.WriteAsync(restored, cancellationToken);
+                return restored;
+            }
+            catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
+            {
+                HostLog.ReactivationWaits(log, key.ToString(), e.Message);
+            }
+            await Task.Delay(Retry, time, cancellationToken);
+        }
+    }
+
     /// <returns>Whether the peer is to be activated again: what was loaded is no longer what is stored, or that is not known.</returns>
     private static async Task<bool> RenewAsync(
         LoadedPeer loaded, StorageEvidence evidence, PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log,
@@ -63,12 +91,13 @@ internal static class PeerActivation
             return false;
         try
         {
-            if (StorageRenewal.Make(loaded, await database.ReadLatestTimeAsync(cancellationToken)) is not var (renewed, holdBack))
+            bool isUpgrade = StorageRenewal.MayBeUpgrade(loaded, evidence) && await database.WasUpgradedAsync(cancellationToken);
+            if (StorageRenewal.Make(loaded, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken)) is not var (renewed, holdBack))
                 return false;
             await PrepareAsync(renewed.Key, renewed.StorageId, database, options, cancellationToken);
             if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
                 throw new GroupStartException($"Peer {loaded.Key} has been taken over by another silo.");
-            HostLog.StorageRenewed(log, why, holdBack);
+            HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : why, holdBack);
             await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))

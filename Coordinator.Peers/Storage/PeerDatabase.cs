@@ -206,8 +206,15 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task<bool> RenewPeerAsync(LoadedPeer before, NewPeer renewed, CancellationToken cancellationToken) => _connections.UseAsync(
         connection => RenewedRows.ReplaceAsync(connection, before, renewed), cancellationToken, renewed.SnapshotData.Length);
 
-    internal Task<DatabaseMoment> ReadMomentAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(ServerHistory.ReadMomentAsync, cancellationToken);
+    internal Task<DatabaseMoment> ReadMomentAsync(CancellationToken cancellationToken) => _connections.UseAsync(
+        async connection => await ServerHistory.ReadMomentAsync(connection) with { Origin = await RowOrigin.ReadAsync(connection) }, cancellationToken);
+
+    /// <inheritdoc cref="RowOrigin.WasUpgradedAsync"/>
+    internal Task<bool> WasUpgradedAsync(CancellationToken cancellationToken) => _connections.UseAsync(RowOrigin.WasUpgradedAsync, cancellationToken);
+
+    /// <inheritdoc cref="RowOrigin.IsUnusedRestoreAsync"/>
+    internal Task<bool> IsUnusedRestoreAsync(PeerKey key, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => RowOrigin.IsUnusedRestoreAsync(connection, key), cancellationToken);
 
     /// <summary>Takes the peer over from whoever has it (rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>

@@ -18,6 +18,7 @@ internal static class PeerLoader
             await connection.BeginTransactionAsync(IsolationLevel.RepeatableRead);
         try
         {
+            long origin = await RowOrigin.ReadAsync(connection);
             PeerRow? row = await PeerRow.ReadAsync(connection, key);
             if (row is null)
             {
@@ -38,7 +39,7 @@ internal static class PeerLoader
                 entries)
             {
                 Sightings = row.Sightings,
-                Moment = moment,
+                Moment = moment with { Origin = origin },
             });
         }
         catch (CorruptRowException e)

@@ -30,6 +30,12 @@ public sealed record StateContents
     /// </summary>
     public required long LongestHoldUs { get; init; }
 
+    /// <summary>
+    /// The same as <see cref="LongestHoldUs"/>, except that a lease counts only with its remaining time. This bound is valid
+    /// only if the state contains every renewal.
+    /// </summary>
+    public long RemainingHoldUs { get; init; }
+
     public static StateContents Of(CoordinationState state)
     {
         ArgumentNullException.ThrowIfNull(state);
@@ -48,7 +54,8 @@ public sealed record StateContents
             Waits = claims.Count(claim => !claim.IsHolding),
             CompactedRevision = state.Config.History.CompactedRevision,
             HeldBackUntilUs = state.Holdings.HeldBackUntilUs,
-            LongestHoldUs = LongestHold(state, claims),
+            LongestHoldUs = LongestHold(state, claims, lease => lease.Lease!.TtlUs),
+            RemainingHoldUs = LongestHold(state, claims, lease => lease.DueUs - state.LogTimeUs),
         };
     }
 
@@ -68,7 +75,7 @@ public sealed record StateContents
     // What is kept from everybody for longer is so at its last holder's wish, who doesn't act on it any more.
     private static readonly long LockDelayMaxUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
-    private static long LongestHold(CoordinationState state, List<Claim> claims)
+    private static long LongestHold(CoordinationState state, List<Claim> claims, Func<Claim, long> leaseUs)
     {
         long ttlUs = 0;
         foreach (Session session in state.Sessions.ById.All())
@@ -76,7 +83,7 @@ public sealed record StateContents
         long delayUs = 0;
         foreach (Claim claim in claims)
         {
-            ttlUs = Math.Max(ttlUs, claim.Lease?.TtlUs ?? 0);
+            ttlUs = Math.Max(ttlUs, claim.Lease is null ? 0 : leaseUs(claim));
             delayUs = Math.Max(delayUs, claim.LockDelayUs);
         }
         long longestUs = ttlUs + delayUs;

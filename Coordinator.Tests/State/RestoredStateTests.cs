@@ -173,6 +173,37 @@ public sealed class RestoredStateTests
         Assert.Equal(HoldBack, StateContents.Of(Restore(group).State).LongestHoldUs);
     }
 
+    [Fact]
+    public void A_lease_counts_toward_the_remaining_hold_only_until_it_expires()
+    {
+        Group group = new();
+        group.Apply(Lease("lease"), stamp: Group.Second);
+        group.Advance(16 * Group.Second);
+
+        StateContents contents = StateContents.Of(group.State);
+
+        Assert.Equal((20 * Group.Second, 5 * Group.Second), (contents.LongestHoldUs, contents.RemainingHoldUs));
+    }
+
+    [Fact]
+    public void A_state_that_keeps_its_history_continues_the_revisions_and_reports_the_end_of_bound_keys()
+    {
+        Group before = Lively(out _);
+        long last = before.State.Revision;
+
+        Group renewed = new(RestoredState.WithHistory(before.State, Group.Membership(), Start, new Term(1), HoldBack));
+        Group after = renewed.Copy();
+
+        Assert.Equal(renewed.State.Config.ContentsHash, after.State.Config.ContentsHash);
+        Assert.Equal(Start, after.State.AppliedIndex);
+        QueryAnswer earlier = after.State.Query(new Query { GetConfig = new GetConfig { Key = "colour", Revision = last - 2 } });
+        Assert.Equal("green", Assert.Single(earlier.Entries).Value.ToStringUtf8());
+        ConfigChange deletion = after.State.Config.History[^1];
+        Assert.Equal(("bound", last + 1, null), (deletion.Key, deletion.Revision, deletion.After));
+        Assert.Equal(last + 2, after.Put("colour", "red").Result.Revision);
+        Group.IsRefused(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+    }
+
     private static Group Restore(Group before) => new(RestoredState.Of(
         before.State, Group.Membership() with { ClusterId = new Guid("11111111-0f0e-4bb4-9b2e-1de7a3a6a001") }, Start,
         new Term(1), HoldBack));

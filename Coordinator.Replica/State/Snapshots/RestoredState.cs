@@ -17,7 +17,18 @@ public static class RestoredState
     /// <param name="start">The first index and the revision of the new group.</param>
     /// <param name="holdBackUs">For how long nothing is granted, in log time.</param>
     public static CoordinationState Of(
-        CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs)
+        CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
+        Create(saved, membership, start, term, holdBackUs, keepsHistory: false);
+
+    /// <summary>
+    /// The same as <see cref="Of"/>, except that revisions continue from those of <paramref name="saved"/> and their history
+    /// is kept. Use this method only if <paramref name="saved"/> contains every revision that was ever assigned.
+    /// </summary>
+    public static CoordinationState WithHistory(CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
+        Create(saved, membership, start, term, holdBackUs, keepsHistory: true);
+
+    private static CoordinationState Create(
+        CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs, bool keepsHistory)
     {
         ArgumentNullException.ThrowIfNull(saved);
         ArgumentNullException.ThrowIfNull(membership);
@@ -31,8 +42,8 @@ public static class RestoredState
         {
             Index = start,
             Term = term,
-            CompactedRevision = start,
-            Revision = start,
+            CompactedRevision = keepsHistory ? saved.Config.History.CompactedRevision : start,
+            Revision = keepsHistory ? saved.Revision : start,
             LogTimeUs = saved.LogTimeUs,
             UnixMs = saved.UnixMs,
             Hash = saved.Hash,
@@ -42,9 +53,11 @@ public static class RestoredState
         while (records.MoveNext())
         {
             // What is bound to a session ends with it.
-            if (records.Current.SessionId == 0)
+            if (records.Current.SessionId == 0 || keepsHistory)
                 state.Config.Restore(records.Key, records.Current);
         }
+        if (keepsHistory)
+            ContinueHistory(saved, state.Config);
         state.ForcedReleases.StartAt(saved.ForcedReleases.FirstNumber);
         foreach (ForcedReleaseRecord record in saved.ForcedReleases.Records)
             state.ForcedReleases.Add(record);
@@ -62,5 +75,20 @@ public static class RestoredState
         if (holdBackUs > 0)
             state.Holdings.HoldBack(ApplyContext.After(saved.LogTimeUs, holdBackUs));
         return state;
+    }
+
+    /// <summary>Copies the history, and deletes the keys of each session in a new revision so that watchers see them end.</summary>
+    private static void ContinueHistory(CoordinationState saved, ConfigStore config)
+    {
+        config.History.Restore(saved.Config.History.Oldest);
+        // A change holds running totals of its history, so two histories cannot share it.
+        foreach (ConfigChange change in saved.Config.History.Copy())
+            config.History.Add(new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After));
+        foreach (Session session in saved.Sessions.ById.All())
+        {
+            ConfigDraft draft = new(config, saved.UnixMs);
+            draft.DeleteKeysOf(session.Id);
+            config.Commit(draft, saved.LogTimeUs);
+        }
     }
 }

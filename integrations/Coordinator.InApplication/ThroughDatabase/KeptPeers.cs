@@ -1,7 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
-using Coordinator.Grains.Storage;
 using Coordinator.Replica;
 using Microsoft.Extensions.Logging;
 
@@ -46,8 +45,7 @@ internal sealed class KeptPeers : IAsyncDisposable
             Witness = options.Witness with
             {
                 Renews = true,
-                Rows = (key, storageId) => new RenewableWitness(
-                    key, witnesses.Of(key, storageId), folder is null ? null : new WitnessFile(folder, storageId), log),
+                Rows = (key, storageId) => new RenewableWitness(witnesses, key, storageId, folder, log),
             },
         };
         try

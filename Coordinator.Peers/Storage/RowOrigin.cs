@@ -1,0 +1,65 @@
+using Coordinator.Replica.Storage;
+using Npgsql;
+
+namespace Coordinator.Grains.Storage;
+
+/// <summary>
+/// Distinguishes the rows that this program wrote from a logical copy of them. The origin consists of the database's OID
+/// and the <c>xmin</c> of the <c>cluster</c> row, which no version ever updates.
+/// </summary>
+/// <remarks>
+/// A restore and logical replication insert the row again, which changes its <c>xmin</c>. A database created from a
+/// template has another OID. Restarts, physical replication, freezing, <c>VACUUM FULL</c> and <c>CLUSTER</c> preserve
+/// both values. Origins are only compared for equality, so transaction id wraparound does not affect them.
+/// </remarks>
+internal static class RowOrigin
+{
+    /// <summary>The most transactions that a server is assumed to start while a restore loads a few small tables.</summary>
+    private const long MaxRestoreTransactions = 100_000;
+
+    /// <returns>The value of <see cref="DatabaseMoment.Origin"/>, or 0 if the database has no cluster yet.</returns>
+    public static async Task<long> ReadAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand command = new(
+            "SELECT d.oid::bigint << 32 | c.xmin::text::bigint FROM coordinator.cluster c, pg_database d WHERE d.datname = current_database()",
+            connection);
+        return await command.ExecuteScalarAsync() as long? ?? 0;
+    }
+
+    /// <summary>Whether two origins name the same transaction, even if the databases differ.</summary>
+    public static bool HaveSameTransaction(long first, long second) => unchecked((uint)first == (uint)second);
+
+    /// <summary>
+    /// Whether <c>pg_upgrade</c> has moved the rows. Only that tool makes rows older than their table: it creates the
+    /// catalog again and keeps the data files. The result can be false for rows that are over 2 billion transactions old.
+    /// </summary>
+    public static async Task<bool> WasUpgradedAsync(NpgsqlConnection connection)
+    {
+        // Unlike the table's row in pg_class, the row of a system column is not updated by GRANT, ALTER or TRUNCATE.
+        await using NpgsqlCommand command = new(
+            "SELECT age(c.xmin) > age(a.xmin) FROM coordinator.cluster c JOIN pg_attribute a ON a.attrelid = c.tableoid AND a.attname = 'ctid'",
+            connection);
+        return await command.ExecuteScalarAsync() is true;
+    }
+
+    /// <summary>
+    /// Whether the peer was restored from a dump and has not been activated since. This check covers dumps of earlier
+    /// versions, which contain no recorded origin.
+    /// </summary>
+    /// <remarks>
+    /// Every version applies each schema step in a separate transaction, whereas a restore loads a whole table in one.
+    /// A restore loads <c>peer</c> shortly before <c>schema_version</c>, and an activation updates the peer's row later.
+    /// </remarks>
+    public static async Task<bool> IsUnusedRestoreAsync(NpgsqlConnection connection, PeerKey key)
+    {
+        await using NpgsqlCommand command = new(
+            """
+            SELECT one.xmin = two.xmin AND (one.xmin::text::bigint - p.xmin::text::bigint) & 4294967295 < $3
+            FROM coordinator.schema_version one, coordinator.schema_version two, coordinator.peer p
+            WHERE one.version = 1 AND two.version = 2 AND p.group_id = $1 AND p.peer_id = $2
+            """,
+            connection);
+        command.Add(key.Group).Add(key.Peer.Value).Add(MaxRestoreTransactions);
+        return await command.ExecuteScalarAsync() is true;
+    }
+}
