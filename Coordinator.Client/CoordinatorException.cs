@@ -15,8 +15,9 @@ public class CoordinatorException : Exception
 }
 
 /// <summary>
-/// A write was sent, and no response arrived in time. The write may or may not have been applied. It is never applied
-/// after a later request of the same client to the same group, so a linearizable read shows the final outcome.
+/// A change was sent, and no response arrived in time. The change may or may not have been applied. A configuration write
+/// is never applied after a later request of the same client to the same group, so a linearizable read shows its final
+/// outcome. A change of the cluster's members can still complete later, and is safe to repeat.
 /// </summary>
 public sealed class CoordinatorOutcomeUnknownException(string message)
     : CoordinatorException(ErrorCode.OutcomeUnknown, message);

@@ -93,6 +93,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <summary>Nothing was done under it: released, it is free at once, however long it was to be held at least.</summary>
     internal void LeaveUnused() => Holding.IsHandedOut = false;
 
+    private protected bool IsReleased => _release is { IsValueCreated: true };
+
     internal ClientRuntime Runtime { get; }
 
     internal Holding Holding { get; }

@@ -60,6 +60,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task DowngradeAsync(CancellationToken cancellationToken = default)
     {
+        ThrowIfReleased();
         Command command = new() { DowngradeLock = Holding.ToDowngradeLock() };
         await Runtime.ExecuteAsync(new HoldingOperation(Holding, command), cancellationToken).ConfigureAwait(false);
     }
@@ -67,8 +68,16 @@ public class ReaderWriterLockHandle : HoldingHandle
     private async Task<bool> UpgradeHoldingAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
         Acquires.CheckWait(wait);
+        ThrowIfReleased();
         Completion completion =
             await Runtime.RunAsync(new AcquireOperation(Holding, wait), cancellationToken).ConfigureAwait(false);
         return completion is Completion.Acquired;
+    }
+
+    // The grant of a kept lock outlives this handle, and may belong to another caller by now.
+    private void ThrowIfReleased()
+    {
+        if (IsReleased)
+            throw Refusal.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
     }
 }

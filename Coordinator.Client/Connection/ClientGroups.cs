@@ -64,6 +64,16 @@ internal sealed class ClientGroups : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Keeps a lock that is held in <see cref="Beside"/> from being released while a write that was given up can still be
+    /// applied (rule 30). The loop calls this before it completes the write's caller.
+    /// </summary>
+    public void ShareRevocation(int group, ClientEffect.RevocationChanged change)
+    {
+        if (Volatile.Read(ref _beside) is { } beside)
+            Volatile.Read(ref beside._runtimes).ElementAtOrDefault(group)?.Loop.Post(new LoopInput(LoopInputKind.Revocation, Revocation: change));
+    }
+
     /// <summary>Its session; null: there is none, or the group is not known yet.</summary>
     public long? SessionIdOf(Scope scope) =>
         scope.In(Math.Max(Count, 1)) is { } group && group < _runtimes.Length ? _runtimes[group]?.SessionId : null;

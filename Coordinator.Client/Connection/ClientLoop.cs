@@ -257,6 +257,9 @@ internal sealed class ClientLoop
             case LoopInputKind.Forgotten:
                 _machine.Forget(input.Monitor!.Subject, now);
                 break;
+            case LoopInputKind.Revocation:
+                _machine.OnForeignRevocation(input.Revocation!, now);
+                break;
             case LoopInputKind.Shutdown:
                 // Here and not by the caller: a platform that came to rest in between would end a wait that has not begun.
                 _options.Platform?.Finishing(this, ++_finishings);
@@ -343,6 +346,9 @@ internal sealed class ClientLoop
                     break;
                 case ClientEffect.Disconnect disconnect:
                     (_next?.Number == disconnect.Link ? _next : _link)?.Leave();
+                    break;
+                case ClientEffect.RevocationChanged change:
+                    _groups.ShareRevocation(_machineOptions.Group, change);
                     break;
                 case ClientEffect.Logged logged:
                     Log(_ => ClientMetrics.Count(logged.Event));

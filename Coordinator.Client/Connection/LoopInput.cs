@@ -1,3 +1,4 @@
+using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 
 namespace Coordinator.Client.Connection;
@@ -21,6 +22,9 @@ internal enum LoopInputKind
     Forgotten,
     Shutdown,
 
+    /// <summary>See <see cref="ClientGroups.ShareRevocation"/>.</summary>
+    Revocation,
+
     /// <summary>See <see cref="ClientLoop.StopWaiting"/>.</summary>
     StopWaiting,
 
@@ -31,4 +35,4 @@ internal enum LoopInputKind
 /// <summary>One thing that happened, for the loop. Which fields count follows from the kind.</summary>
 internal readonly record struct LoopInput(
     LoopInputKind Kind, PendingCall? Call = null, SocketLink? Link = null, string Reason = "", LossMonitor? Monitor = null,
-    int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok);
+    int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null);

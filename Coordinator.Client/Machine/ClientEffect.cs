@@ -50,6 +50,11 @@ internal abstract record ClientEffect
 
     public sealed record Completed(object Caller, Completion Completion) : ClientEffect;
 
+    /// <summary>
+    /// A revocation has started or ended (rule 30). Another machine of the same client and group has to wait for it too.
+    /// </summary>
+    public sealed record RevocationChanged(RevokeOperation Revocation, bool IsOpen) : ClientEffect;
+
     public sealed record Logged(ClientEvent Event) : ClientEffect;
 
     /// <summary>After a shutdown, last: the loop closes the link, if there is one.</summary>

@@ -101,6 +101,10 @@ internal sealed partial class ClientMachine
             case AcquireOperation or CancelOperation or ReleaseOperation or HoldingOperation or MarkOperation:
                 _holdings.OnAnswer(command, answer, result);
                 break;
+            // Any other result is a rejection by the server, and the log has not seen the revocation.
+            case RevokeOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
+                _open.Reissue(command);
+                break;
             case RevokeOperation:
                 _open.Close(command);
                 break;

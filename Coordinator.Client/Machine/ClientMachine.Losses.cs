@@ -119,6 +119,12 @@ internal sealed partial class ClientMachine
                 continue;
             if (!isOverInLog && command is RevokeOperation or ReleaseOperation { Holding.Result: not null })
                 continue;
+            // A session that is left to expire would keep the lock until then.
+            if (!isOverInLog && command is ReleaseOperation && _open.IsHeld(command))
+            {
+                _callers.Complete(command, new Completion.Released());
+                continue;
+            }
             // The session may live on in the log, where a late copy could overwrite a write of the next session.
             if (!isOverInLog && command is WriteOperation { Sends: > 0 })
                 _open.Revoke(session, command.Slot!.RequestId);

@@ -39,7 +39,7 @@ internal sealed partial class ClientMachine
         _quorum = new QuorumWatch(options, _clock, _backoff, _link, _sessions);
         _cluster = new KnownCluster(options.Groups);
         _callers = new Callers(options, _effects);
-        _open = new OpenOperations(options, _clock, _backoff, _link, _quorum, _cluster);
+        _open = new OpenOperations(options, _clock, _effects, _backoff, _link, _quorum, _cluster);
         _greetings = new Greetings(_cluster, _callers, _open);
         _keepAlives = new KeepAlives(options, _clock, _effects, _link, _quorum, _sessions, _open);
         _streams = new StreamDelivery(options, _effects, _callers, _open);
@@ -53,6 +53,17 @@ internal sealed partial class ClientMachine
     public void Tick(ClientInstant now)
     {
         Advance(now);
+        Work();
+    }
+
+    /// <summary>Makes later requests wait for a revocation of another machine of the same client, or ends that wait.</summary>
+    public void OnForeignRevocation(ClientEffect.RevocationChanged change, ClientInstant now)
+    {
+        Advance(now);
+        if (change.IsOpen)
+            _open.AddBarrier(change.Revocation);
+        else
+            _open.RemoveBarrier(change.Revocation);
         Work();
     }
 

@@ -54,6 +54,12 @@ internal sealed partial class Holdings
     {
         Holding holding = operation.Holding;
         callers.Complete(operation, new Completion.Answered(answer));
+        // The handle is already shared, so the lock has to follow.
+        if (operation.IsDowngrade && holding.Node is not null && !ErrorRules.MeansNotHeld(answer.Result.Error))
+        {
+            open.Reissue(operation);
+            return;
+        }
         open.Close(operation);
         if (holding.Downgrade == operation)
             holding.Downgrade = null;

@@ -7,7 +7,7 @@ namespace Coordinator.Client.Machine;
 /// Each is sent again until it is closed. Invariant: all that is sent is for the machine's own group.
 /// </summary>
 internal sealed class OpenOperations(
-    MachineOptions options, MachineClock clock, Backoff backoff, Link link, QuorumWatch quorum, KnownCluster cluster)
+    MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link, QuorumWatch quorum, KnownCluster cluster)
 {
     private readonly TimerHeap<Operation> _timers = new();
     private readonly Dictionary<long, Operation> _open = [];
@@ -151,6 +151,8 @@ internal sealed class OpenOperations(
     /// <summary>Holds back later operations until <paramref name="owner"/> is closed or its barrier is removed.</summary>
     public void AddBarrier(object owner) => _sendQueue.AddBarrier(owner);
 
+    public bool IsHeld(Operation operation) => _sendQueue.IsHeld(operation);
+
     public void RemoveBarrier(object owner) => _sendQueue.Remove(owner);
 
     /// <summary>What is sent and not answered is so no more.</summary>
@@ -231,6 +233,7 @@ internal sealed class OpenOperations(
     {
         RevokeOperation revoke = new(requestId) { Id = NewId() };
         AddBarrier(revoke);
+        effects.Add(new ClientEffect.RevocationChanged(revoke, IsOpen: true));
         Add(revoke, session);
     }
 
@@ -260,6 +263,8 @@ internal sealed class OpenOperations(
             OffWire(operation);
         if (operation is CommandOperation command)
             CloseCommand(command);
+        if (operation is RevokeOperation revoke)
+            effects.Add(new ClientEffect.RevocationChanged(revoke, IsOpen: false));
     }
 
     public ClientFrame NewFrame(Operation operation)

@@ -1,6 +1,8 @@
+using Coordinator.Client;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
+using Coordinator.Testing;
 
 namespace Coordinator.Tests.Client;
 
@@ -154,6 +156,59 @@ public sealed class LateRequestTests
 
         Assert.IsType<Completion.Released>(client.Completed[released]);
         Assert.True(CanRead(cluster, "a"));
+    }
+
+    [Fact]
+    public void A_release_waits_for_a_revocation_on_the_other_connection_of_the_same_client()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known);
+        MachineHost client = cluster.Add();
+        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        RevokeOperation revocation = new(1);
+        client.Machine.OnForeignRevocation(new ClientEffect.RevocationChanged(revocation, IsOpen: true), client.Now);
+
+        cluster.Submit(client, new ReleaseOperation(holding));
+        Assert.False(CanRead(cluster, "a"));
+        client.Machine.OnForeignRevocation(new ClientEffect.RevocationChanged(revocation, IsOpen: false), client.Now);
+        cluster.Pass(TimeSpan.FromMilliseconds(1));
+
+        Assert.True(CanRead(cluster, "a"));
+    }
+
+    [Fact]
+    public void Shutdown_releases_locks_behind_a_revocation_in_a_session_that_is_left_to_expire()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known);
+        MachineHost client = cluster.Add();
+        Acquire(cluster, client, new AcquireRequest { Names = ["job"] }).IsLeftToExpire = true;
+        Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        WriteOperation write = Put("old");
+        client.Submit(write);
+        client.Cancel(write);
+
+        client.Shutdown();
+        cluster.Run();
+
+        Assert.True(client.IsStopped);
+        Assert.True(CanRead(cluster, "a"));
+        Assert.False(CanRead(cluster, "job"));
+    }
+
+    [Fact]
+    public async Task A_released_handle_cannot_downgrade_the_next_holder_of_a_kept_lock()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        AcquireOptions kept = new() { KeepAfterRelease = true };
+        ReaderWriterLockHandle first = await client.ReaderWriterLocks.AcquireWriteLockAsync("a", kept);
+        await first.ReleaseAsync();
+        await using ReaderWriterLockHandle second = await client.ReaderWriterLocks.AcquireWriteLockAsync("a", kept);
+        Assert.Equal(first.FencingToken, second.FencingToken);
+
+        CoordinatorException rejected = await Assert.ThrowsAnyAsync<CoordinatorException>(() => first.DowngradeAsync());
+
+        Assert.Equal(ErrorCode.LockNotHeld, rejected.Code);
+        Assert.False(second.IsShared);
     }
 
     [Fact]
