@@ -80,6 +80,11 @@ public static class FeatureLevels
     /// </summary>
     public const int DetachedWaits = 11;
 
+    /// <summary>
+    /// Other requests can pass a waiting request for several resources, which therefore causes no deadlock (rule 20).
+    /// </summary>
+    public const int YieldingReservations = 11;
+
     /// <summary>The highest that this program knows.</summary>
     public const int Known = DetachedWaits;
 

@@ -1,15 +1,31 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Who waits first is granted first, in the order of the log, in every queue that it stands in; nobody passes, but who
-/// upgrades and whom a leader has named (rule 20).
+/// Checks that waiters are granted in log order in every queue (rule 20). The exceptions are an upgrade, the candidate
+/// that a leader has named, and a request that passes a waiter for several resources.
 /// </summary>
-internal sealed class FifoGrants : Invariant
+internal sealed class FifoGrants(HoldingLedger ledger) : Invariant
 {
     protected override string Name => "first in, first out";
 
-    public override void Granting(long index, ObservedClaim claim) => Require(
-        claim.View.Waiting.Count == 0 || claim.View.Waiting[0].WaitIndex == claim.WaitIndex || claim.IsUpgrade
-            || claim.View.HeirSessionId == claim.SessionId,
-        () => $"entry {index} grants {claim}; before it waits {claim.View.Waiting[0]}");
+    public override void Granting(long index, ObservedClaim claim)
+    {
+        if (claim.IsUpgrade || claim.View.HeirSessionId == claim.SessionId)
+            return;
+        ObservedClaim? passed = claim.View.Waiting
+            .TakeWhile(ahead => ahead.WaitIndex != claim.WaitIndex && !IsBlockedBy(ahead, claim.SessionId))
+            .FirstOrDefault(ahead => !Yields(ahead));
+        Require(passed is null, () => $"entry {index} grants {claim}; before it waits {passed}");
+    }
+
+    private bool Yields(ObservedClaim waiter) => ledger.CanBePassed(waiter)
+        && (ledger.LogTimeUs - waiter.SinceUs < ReservationRules.DelayUs
+            || ReservationRules.NextYieldUs(waiter.SinceUs, ledger.PreviousLogTimeUs) <= ledger.LogTimeUs);
+
+    private bool IsBlockedBy(ObservedClaim waiter, long session) => ledger.CanBePassed(waiter) && ledger.Waiting
+        .Where(part => part.WaitIndex == waiter.WaitIndex)
+        .SelectMany(part => part.View.Holders.Concat(part.View.Waiting))
+        .Any(other => other.SessionId == session && (other.WaitIndex < waiter.WaitIndex || other is { IsUpgrade: true, IsHeld: true }));
 }

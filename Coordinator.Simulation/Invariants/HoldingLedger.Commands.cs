@@ -176,10 +176,13 @@ internal sealed partial class HoldingLedger
             part.View.Waiting.Remove(part);
     }
 
-    private static void Enqueue(List<ObservedClaim> claim)
+    private void Enqueue(List<ObservedClaim> claim)
     {
         foreach (ObservedClaim part in claim)
+        {
+            part.SinceUs = LogTimeUs;
             part.View.Waiting.Insert(part.IsUpgrade ? 0 : part.View.Waiting.Count, part);
+        }
     }
 
     private void AcquireLease(AcquireLease acquire, CommandResult result)

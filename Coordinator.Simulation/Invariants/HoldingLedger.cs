@@ -34,6 +34,9 @@ internal sealed partial class HoldingLedger
 
     public long LogTimeUs { get; private set; }
 
+    /// <summary>The log time before the current entry.</summary>
+    public long PreviousLogTimeUs { get; private set; }
+
     /// <summary>Told of each grant before the ledger takes it over.</summary>
     public Action<ObservedClaim>? Granting { get; set; }
 
@@ -45,6 +48,9 @@ internal sealed partial class HoldingLedger
 
     /// <summary>Told of each holding that is over by its time, or by that of all that is left of its holds.</summary>
     public Action<ObservedClaim>? RanOut { get; set; }
+
+    /// <summary>Returns whether rule 20 lets other requests pass the waiter under some conditions.</summary>
+    public bool CanBePassed(ObservedClaim waiter) => waiter.IsOneOfSeveral && Level >= FeatureLevels.YieldingReservations;
 
     public bool IsAlive(long session) => _sessions.Contains(session);
 
@@ -62,6 +68,7 @@ internal sealed partial class HoldingLedger
     public void Follow(long index, long stampUs, Command? command, CommandResult result, ApplyEffects effects)
     {
         _index = index;
+        PreviousLogTimeUs = LogTimeUs;
         LogTimeUs = Math.Max(LogTimeUs, stampUs);
         foreach (HoldingEnded ended in effects.HoldingsEnded.Where(ended => ended.Reason != HoldingEndReason.Forced))
             End(ended);

@@ -55,7 +55,7 @@ internal sealed partial class InvariantSet
             new StoredLogIsWhole(), new ElectionSafety(), new LeaderAppendOnly(), new CommitsInOwnTerm(), new LogMatching(), new LeaderCompleteness(Log, world),
             new StateMachineSafety(Log), new CommittedNeverLost(Log, world), new OneVotePerTerm(), new AckedIsDurable(),
             new EpochFence(), new MonotoneProgress(), new LinearizableReads(Log, Ledger, Config), new MutualExclusion(), new OneMayUpgrade(),
-            new TokensIncrease(), new FifoGrants(), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
+            new TokensIncrease(), new FifoGrants(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
             new LogTimeBehindRealTime(scenario, events), new ExactlyOnce(Ledger), new NoLeakedHolding(Ledger),
             new LockDelays(Ledger), new HoldingsEndInTime(Ledger), new NoDeadlock(Ledger),
             new ClientDeadlineFirst(events), new HolderDeadlineFirst(world), new WritersAreAlone(), new GivingBackPasses(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,

@@ -37,7 +37,7 @@ internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
             return sessions;
         foreach (ObservedClaim wait in waits)
         {
-            sessions.UnionWith(wait.View.Waiting.TakeWhile(ahead => ahead != wait).Select(ahead => ahead.SessionId));
+            sessions.UnionWith(wait.View.Waiting.TakeWhile(ahead => ahead != wait && !ledger.CanBePassed(ahead)).Select(ahead => ahead.SessionId));
             foreach (IGrouping<long, ObservedClaim> holder in wait.View.Holders.GroupBy(held => held.SessionId))
             {
                 bool isNeeded = wait.Permits > 0 ? wait.Limit - holder.Sum(held => held.Permits) < wait.Permits

@@ -21,6 +21,9 @@ internal sealed class ObservedClaim
     /// <summary>Which of the request's resources this is, from 0.</summary>
     public int Position { get; init; }
 
+    /// <summary>Whether the request names more than one resource.</summary>
+    public bool IsOneOfSeveral { get; init; }
+
     public bool IsShared { get; set; }
 
     /// <summary>Shared, with the right to an upgrade.</summary>
@@ -47,7 +50,7 @@ internal sealed class ObservedClaim
     /// <summary>After the grant nobody else gets it for so long.</summary>
     public long AtLeastUs { get; init; }
 
-    /// <summary>Log time of the grant.</summary>
+    /// <summary>The log time at which the request was queued or, once it is held, granted.</summary>
     public long SinceUs { get; set; }
 
     /// <summary>Of an election: what its leader publishes.</summary>
@@ -149,6 +152,7 @@ internal sealed class ObservedClaim
         RequestId = command.RequestId,
         UpgradedRequestId = command.AcquireLock.UpgradedRequestId,
         Position = position,
+        IsOneOfSeveral = command.AcquireLock.Also.Count > 0,
         IsShared = shared,
         Permits = permits,
         Limit = limit,

@@ -42,6 +42,15 @@ internal sealed partial class NaiveModel
             : others.Length == 0;
     }
 
+    private bool Passes(ModelClaim claim, ModelPart part) => LineOf(part.Kind, part.Name)
+        .TakeWhile(ahead => ahead != claim && !IsBlockedBy(ahead, claim.Session!))
+        .All(ahead => ahead.Parts.Count > 1
+            && (_logTime - ahead.AskedAt < ReservationRules.DelayUs || ReservationRules.NextYieldUs(ahead.AskedAt, _previousLogTime) <= _logTime));
+
+    private bool IsBlockedBy(ModelClaim several, ModelSession session) => several.Parts.Count > 1 && _claims.Exists(c =>
+        c.Session == session && (c.Entry < several.Entry || (c.TokenBefore != 0 && c.TokenBefore < several.Entry))
+        && several.Parts.Exists(p => c.Wants(p.Kind, p.Name)));
+
     private Answer Grant(ModelClaim claim)
     {
         claim.OwnEnd = EndAfter(claim.Lease?.TtlUs ?? claim.Asked!.MaxHoldUs);
@@ -90,7 +99,8 @@ internal sealed partial class NaiveModel
                 .ThenBy(r => r.Name, StringComparer.Ordinal)
                 .Select(r => LineOf(r.Kind, r.Name)[0]);
             ModelClaim? next = heads.FirstOrDefault(
-                c => c.Parts.All(p => LineOf(p.Kind, p.Name)[0] == c && HasRoom(c, p)));
+                c => c.Parts.All(p => LineOf(p.Kind, p.Name)[0] == c && HasRoom(c, p)))
+                ?? _claims.Find(c => c.Waits && c.Parts.All(p => HasRoom(c, p) && Passes(c, p)));
             if (next is null)
                 return;
             Answer granted = Grant(next);
@@ -214,7 +224,7 @@ internal sealed partial class NaiveModel
             yield break;
         foreach (ModelPart part in wait.Parts)
         {
-            foreach (ModelClaim ahead in LineOf(part.Kind, part.Name).TakeWhile(c => c != wait))
+            foreach (ModelClaim ahead in LineOf(part.Kind, part.Name).TakeWhile(c => c != wait && c.Parts.Count == 1))
                 yield return ahead.Session!;
             foreach (ModelSession holder in Holders(part.Kind, part.Name).Select(h => h.Claim.Session!).Distinct())
             {
@@ -248,6 +258,8 @@ internal sealed partial class NaiveModel
         public string Value { get; set; } = asked?.Value ?? "";
 
         public long Due { get; set; }
+
+        public long AskedAt { get; init; }
 
         /// <summary>Of the acquire's own hold.</summary>
         public long OwnEnd { get; set; }

@@ -68,6 +68,7 @@ internal sealed partial class NaiveModel
         var claim = new ModelClaim(_index, session, acquire, request)
         {
             Due = acquire.WaitUs > 0 ? _logTime + acquire.WaitUs : long.MaxValue,
+            AskedAt = _logTime,
         };
         claim.Parts.AddRange(PartsOf(acquire));
         if (claim.IsUpgrade)
@@ -97,7 +98,7 @@ internal sealed partial class NaiveModel
         }
         if (!claim.IsUpgrade && _claims.Where(c => c.Session == session).Sum(c => c.Parts.Count) + claim.Parts.Count > settings.HoldingsPerSession)
             return Answer.Refused(ErrorCode.TooManyHoldings);
-        if (claim.Parts.All(p => HasRoom(claim, p) && (claim.IsUpgrade || LineOf(p.Kind, p.Name).Length == 0)))
+        if (claim.Parts.All(p => HasRoom(claim, p) && (claim.IsUpgrade || Passes(claim, p))))
         {
             _claims.Add(claim);
             return Grant(claim);

@@ -35,6 +35,7 @@ internal sealed partial class NaiveModel(StateSettings settings)
 {
     private readonly List<ModelSession> _sessions = [];
     private long _logTime;
+    private long _previousLogTime;
     private long _index;
 
     public NaiveConfig Config { get; } = new(settings);
@@ -50,6 +51,7 @@ internal sealed partial class NaiveModel(StateSettings settings)
         Config.Operations.Clear();
         SessionsEnded.Clear();
         ClearHoldingEffects();
+        _previousLogTime = _logTime;
         _logTime = Math.Max(_logTime, stamp);
         Config.TellTime(command.UnixMs);
         if (stamp != 0)

@@ -1,4 +1,6 @@
 using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
@@ -47,7 +49,8 @@ public sealed class SeveralTests
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
         long several = _group.LastIndex;
 
-        // x is free, and still nobody passes.
+        // x is free, but the request reserves it after its first 250 ms.
+        _group.Advance(Group.Second);
         Group.IsRefused(_group.Acquire(_c, "x"), ErrorCode.LockNotAcquired);
         _group.Acquire(_c, "x", Group.Unbounded);
         long behind = _group.LastIndex;
@@ -60,13 +63,81 @@ public sealed class SeveralTests
     }
 
     [Fact]
+    public void A_holder_passes_the_request_that_it_blocks_and_all_waiters_behind_that_request()
+    {
+        _group.Acquire(_b, "y");
+        _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
+        _group.Advance(Group.Second);
+        Group.IsQueued(_group.Acquire(_c, "x", Group.Unbounded), _group.LastIndex);
+
+        Group.IsGranted(_group.Acquire(_b, "x"), _group.LastIndex);
+
+        Assert.Equal(_group.Snapshot(), _group.Copy().Snapshot());
+    }
+
+    [Fact]
+    public void A_request_for_several_yields_a_free_resource_at_the_same_time_on_a_replica_that_starts_from_a_snapshot()
+    {
+        _group.Acquire(_b, "y");
+        _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
+        _group.Advance(5 * Group.Second);
+        _group.Acquire(_c, "x", Group.Unbounded);
+        long behind = _group.LastIndex;
+
+        foreach (Group replica in (Group[])[_group.Copy(), _group])
+        {
+            Assert.Equal(6 * Group.Second, replica.State.NextDueUs);
+            replica.Advance(6 * Group.Second);
+            replica.WaitEnded(behind, Outcome.Granted, replica.LastIndex);
+        }
+    }
+
+    [Fact]
+    public void A_request_for_several_is_never_passed_before_the_upgrade_is_confirmed()
+    {
+        Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KnownBefore));
+        (long holder, long waiter) = (group.Create(), group.Create());
+        group.Acquire(holder, "y");
+        group.Acquire(waiter, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
+        group.Acquire(holder, new AcquireLock { Name = "x", WaitUs = Group.Unbounded, Concurrent = true });
+        long wait = group.LastIndex;
+        group.Advance(Group.Second);
+        Assert.Equal(2, group.State.WaitingCount);
+
+        group.Apply(new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = FeatureLevels.Known } });
+
+        foreach (Group replica in (Group[])[group.Copy(), group])
+        {
+            replica.Advance(2 * Group.Second);
+            replica.WaitEnded(wait, Outcome.Granted, replica.LastIndex);
+        }
+    }
+
+    [Fact]
+    public void A_wait_behind_a_request_for_several_is_not_a_deadlock()
+    {
+        _group.Acquire(_b, "y");
+        _group.Acquire(_c, "m");
+        _group.Acquire(_b, "m", Group.Unbounded);
+        _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
+        _group.Advance(Group.Second);
+
+        Group.IsQueued(_group.Acquire(_c, "x", Group.Unbounded), _group.LastIndex);
+
+        _group.Advance(2 * Group.Second);
+        Assert.Equal(_c, _group.HolderOf("x"));
+    }
+
+    [Fact]
     public void A_cancelled_request_for_several_frees_those_behind_it_everywhere()
     {
         _group.Acquire(_b, "z");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }, new AlsoAcquire { Name = "z" }), request: 1);
+        _group.Advance(Group.Second);
         _group.Acquire(_c, "x", Group.Unbounded);
         long d = _group.Create();
         _group.Acquire(d, "y", Group.Unbounded);
+        Assert.Equal(3, _group.State.WaitingCount);
 
         Group.IsCancelled(_group.Cancel(_a, target: 1));
 

@@ -24,7 +24,7 @@ internal sealed class Witness
         _inTime = new HoldingsEndInTime(_ledger);
         Invariant[] promises =
         [
-            new MutualExclusion(), new OneMayUpgrade(), new TokensIncrease(), new FifoGrants(), new NoGrantToEndedSession(_ledger),
+            new MutualExclusion(), new OneMayUpgrade(), new TokensIncrease(), new FifoGrants(_ledger), new NoGrantToEndedSession(_ledger),
             new LockDelays(_ledger), new NoDeadlock(_ledger), new NoLeakedHolding(_ledger), _inTime,
         ];
         _ledger.Granting = claim =>

@@ -62,6 +62,9 @@ internal sealed class Claim : DueItem
     /// <summary>In the order of the request; once granted, those that are still held.</summary>
     public List<ClaimPart> Parts { get; } = new(1);
 
+    /// <summary>The reservation of a claim that waits for several resources, or null for any other claim.</summary>
+    public Reservation? Reservation { get; set; }
+
     /// <summary>Log time when it was queued; once granted, when it was granted.</summary>
     public long SinceUs { get; set; }
 

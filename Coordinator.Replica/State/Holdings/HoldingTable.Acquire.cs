@@ -24,7 +24,7 @@ internal sealed partial class HoldingTable
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
             return OperationResult.Refused(ErrorCode.TooManyHoldings);
 
-        bool isFree = IsFree(claim);
+        bool isFree = IsFree(claim, context);
         if (!isFree)
             AskForKept(claim, context);
         if (!isFree && LineRefusal(claim, acquire, context) is { } refused)
@@ -38,7 +38,7 @@ internal sealed partial class HoldingTable
             Adopt(claim.Parts[i].Resource, LimitOf(acquire, i));
         if (isFree)
             return Grant(claim, context);
-        Enqueue(claim);
+        Enqueue(claim, context.LogTimeUs);
         return OperationResult.Queued;
     }
 
@@ -131,19 +131,22 @@ internal sealed partial class HoldingTable
     private static OperationResult AlreadyHeld(ClaimPart held) =>
         OperationResult.Refused(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
 
-    private bool IsFree(Claim claim)
+    private bool IsFree(Claim claim, in ApplyContext context)
     {
         if (_heldBack is not null)
             return false;
         foreach (ClaimPart part in claim.Parts)
         {
-            if (!PassesQueue(part) || !Fits(part))
+            if (!Fits(part))
+                return false;
+        }
+        foreach (ClaimPart part in claim.Parts)
+        {
+            if (!claim.IsUpgrade && !PassesQueue(part, context))
                 return false;
         }
         return true;
     }
-
-    private static bool PassesQueue(ClaimPart part) => part.Claim.IsUpgrade || part.Resource.Queue.Count == 0;
 
     private static bool Fits(ClaimPart part) => part.Mode != HoldingMode.Permits || !part.Resource.IsIdle
         ? part.Resource.HasRoomFor(part)
@@ -160,7 +163,7 @@ internal sealed partial class HoldingTable
             if (part.Resource.Queue.Count >= settings.WaitersPerResource)
                 return OperationResult.Refused(ErrorCode.TooManyWaiters);
         }
-        return WaitGraph.ClosesCycle(claim, passesKept: context.Level >= FeatureLevels.HoldsApart)
+        return WaitGraph.ClosesCycle(claim, context.Level)
             ? OperationResult.Refused(ErrorCode.DeadlockDetected)
             : null;
     }

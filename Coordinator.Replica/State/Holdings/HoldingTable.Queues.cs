@@ -3,8 +3,31 @@ namespace Coordinator.Replica.State;
 /// <summary>The queues: who waits for a resource, and who is granted it next.</summary>
 internal sealed partial class HoldingTable
 {
-    /// <summary>Grants what became free to the first in line, and forgets what nobody wants.</summary>
+    // Waiters that might be able to pass a reservation in the current entry, oldest first. Empty between entries.
+    private readonly SortedSet<Claim> _passing = new(Comparer<Claim>.Create((x, y) => x.Id.CompareTo(y.Id)));
+
+    /// <summary>
+    /// Grants the resources that became free, first to the heads of the queues and then to waiters that can pass.
+    /// </summary>
     public void Serve(in ApplyContext context)
+    {
+        ServeHeads(context);
+        while (_passing.Min is { } claim)
+        {
+            _passing.Remove(claim);
+            if (claim.IsHolding || !IsFree(claim, context))
+                continue;
+            Dequeue(claim);
+            TellEnd(claim, Grant(claim, context), context);
+            ServeHeads(context);
+        }
+        foreach (Resource election in _electionsChanged)
+            context.Effects.ElectionsChanged.Add(Describe(election));
+        _electionsChanged.Clear();
+    }
+
+    /// <summary>Grants the claims that are first in all of their queues, and removes unused resources.</summary>
+    private void ServeHeads(in ApplyContext context)
     {
         while (_touched.Min is { } resource)
         {
@@ -15,12 +38,44 @@ internal sealed partial class HoldingTable
                 continue;
             }
             _touched.Remove(resource);
+            if (resource.ReservationCount > 0 && context.Level >= FeatureLevels.YieldingReservations)
+                _passing.UnionWith(resource.Queue.Where(resource.HasRoomFor).Select(part => part.Claim));
             if (resource.IsForgettable && Of(resource.Kind).Remove(resource.Name))
                 size.Count(resource, -1);
         }
-        foreach (Resource election in _electionsChanged)
-            context.Effects.ElectionsChanged.Add(Describe(election));
-        _electionsChanged.Clear();
+    }
+
+    /// <summary>
+    /// Returns whether the waiters ahead of the part, which need not be queued yet, let it pass (rule 20).
+    /// </summary>
+    private static bool PassesQueue(ClaimPart part, in ApplyContext context)
+    {
+        for (LinkedListNode<ClaimPart>? ahead = part.Resource.Queue.First; ahead is not null && ahead != part.Place; ahead = ahead.Next)
+        {
+            if (context.Level < FeatureLevels.YieldingReservations || ahead.Value.Claim.Reservation is not { } reservation)
+                return false;
+            // The rest of the queue waits behind this claim, and therefore for the session too.
+            if (reservation.IsBehind(part.Claim.Session!))
+                return true;
+            if (reservation.IsInForce(context))
+                return false;
+        }
+        return true;
+    }
+
+    private void Yield(Reservation reservation, in ApplyContext context)
+    {
+        due.Remove(reservation);
+        reservation.Yield(context);
+        Schedule(reservation);
+        foreach (ClaimPart part in reservation.Claim.Parts)
+            Touch(part.Resource);
+    }
+
+    private void Schedule(Reservation reservation)
+    {
+        if (reservation.DueUs != long.MaxValue)
+            due.Add(reservation);
     }
 
     // First in line everywhere, and room everywhere (rule 20).
@@ -36,10 +91,17 @@ internal sealed partial class HoldingTable
         return true;
     }
 
-    private void Enqueue(Claim claim)
+    private void Enqueue(Claim claim, long nowUs)
     {
         WaitingCount++;
         size.Count(claim);
+        // Yields are scheduled at every feature level, so that raising the level needs no step of its own.
+        if (claim.Parts.Count > 1)
+        {
+            claim.Reservation = new Reservation(claim, nowUs);
+            claim.Parts.ForEach(part => part.Resource.ReservationCount++);
+            Schedule(claim.Reservation);
+        }
         foreach (ClaimPart part in claim.Parts)
         {
             if (claim.IsUpgrade)
@@ -58,6 +120,12 @@ internal sealed partial class HoldingTable
     {
         WaitingCount--;
         size.Forget(claim);
+        if (claim.Reservation is { } reservation)
+        {
+            claim.Reservation = null;
+            claim.Parts.ForEach(part => part.Resource.ReservationCount--);
+            due.Remove(reservation);
+        }
         foreach (ClaimPart part in claim.Parts)
         {
             part.Resource.Queue.Remove(part.Place);

@@ -37,7 +37,7 @@ internal sealed partial class HoldingTable
             Ended.Add(part, HoldingEnd.Restored, endedBy: "", unixMs, logTimeUs);
     }
 
-    public void RestoreWait(Claim claim) => Enqueue(claim);
+    public void RestoreWait(Claim claim, long nowUs) => Enqueue(claim, nowUs);
 
     /// <summary>Holders come in the order of their tokens, those of one token in the order of their entries.</summary>
     public void RestoreHolding(Claim claim)

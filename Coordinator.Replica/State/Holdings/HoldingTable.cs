@@ -53,6 +53,8 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
             EndDelay(delay);
         else if (item is HeldBack)
             EndHoldBack();
+        else if (item is Reservation reservation)
+            Yield(reservation, context);
         else if (item is Claim { IsHolding: false } wait)
             EndWait(wait, NotGranted, context);
         else
@@ -112,7 +114,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
         foreach (ClaimPart part in claim.Parts)
         {
             Resource resource = part.Resource;
-            resource.Holders.AddLast(part.Place);
+            AddHolder(part);
             resource.PermitsHeld += part.Permits;
             resource.LastToken = claim.Token;
             quotas.Count(part, waits: false, 1);
@@ -127,6 +129,18 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
         }
         if (claim.Lease is not null || claim.DueUs != long.MaxValue)
             due.Add(claim);
+    }
+
+    // One entry can grant a claim after a later claim that passed it. Holders keep the order that a snapshot restores.
+    private static void AddHolder(ClaimPart part)
+    {
+        LinkedListNode<ClaimPart>? previous = part.Resource.Holders.Last;
+        while (previous is { Value.Claim: var other } && other.Token == part.Claim.Token && other.Id > part.Claim.Id)
+            previous = previous.Previous;
+        if (previous is null)
+            part.Resource.Holders.AddFirst(part.Place);
+        else
+            part.Resource.Holders.AddAfter(previous, part.Place);
     }
 
     private void Remember(Resource resource)

@@ -20,6 +20,9 @@ internal sealed class Resource(HoldingKind kind, string name)
     /// <summary>First in line first: an upgrade, then the order of the waiters' entries.</summary>
     public LinkedList<ClaimPart> Queue { get; } = new();
 
+    /// <summary>The number of claims in <see cref="Queue"/> that have a <see cref="Claim.Reservation"/>.</summary>
+    public int ReservationCount { get; set; }
+
     /// <summary>Of a semaphore: its permits in all, as long as anyone holds or waits; otherwise 0.</summary>
     public int Limit { get; set; }
 

@@ -14,18 +14,20 @@ internal sealed class WaitGraph
     private readonly Dictionary<Resource, long> _walkedThrough = [];
     private readonly HashSet<(Resource Resource, HoldingMode Mode, int Permits)> _askedOf = [];
 
-    private readonly bool _passesKept;
+    private readonly Dictionary<Resource, long> _firstReservations = [];
 
-    private WaitGraph(bool passesKept) => _passesKept = passesKept;
+    private readonly int _level;
+
+    private WaitGraph(int level) => _level = level;
 
     /// <summary>Whether <paramref name="claim"/>, about to take its place in line, would wait for its own session.</summary>
-    /// <param name="passesKept">A lock that its holder may only keep is given back when it is asked for: nothing certain.</param>
-    public static bool ClosesCycle(Claim claim, bool passesKept)
+    /// <param name="level">The feature level of the group.</param>
+    public static bool ClosesCycle(Claim claim, int level)
     {
         Session self = claim.Session!;
         if (claim.IsConcurrent || self.Waits.Count > 0 || self.Holdings.Count == 0)
             return false;
-        var graph = new WaitGraph(passesKept);
+        var graph = new WaitGraph(level);
         foreach (ClaimPart part in claim.Parts)
             graph.Follow(part, claim.IsUpgrade ? null : part.Resource.Queue.Last);
         return graph.Reaches(self);
@@ -55,15 +57,32 @@ internal sealed class WaitGraph
             return;
         long walked = _walkedThrough.GetValueOrDefault(part.Resource);
         for (; ahead is not null && (ahead.Value.Claim.IsUpgrade || ahead.Value.Claim.Id > walked); ahead = ahead.Previous)
-            Reach(ahead.Value.Claim.Session);
+        {
+            if (ahead.Value.Claim.IsUpgrade || ahead.Value.Claim.Id < FirstReservationOf(part.Resource))
+                Reach(ahead.Value.Claim.Session);
+        }
         _walkedThrough[part.Resource] = Math.Max(walked, part.Claim.Id);
+    }
+
+    /// <summary>
+    /// Returns the id of the first waiter for several resources. That waiter and the waiters behind it can be passed,
+    /// so they are not certain to block a claim (rule 20).
+    /// </summary>
+    private long FirstReservationOf(Resource resource)
+    {
+        if (resource.ReservationCount == 0 || _level < FeatureLevels.YieldingReservations)
+            return long.MaxValue;
+        if (!_firstReservations.TryGetValue(resource, out long id))
+            _firstReservations.Add(resource, id = resource.Queue.Select(waiter => waiter.Claim.Reservation).OfType<Reservation>().First().Id);
+        return id;
     }
 
     private void AskHolders(ClaimPart part)
     {
         foreach (ClaimPart holder in HoldersInTheWayOf(part))
         {
-            if (!(_passesKept && holder.Claim.IsKept))
+            // A session releases a kept lock on request, so that lock is not certain to block a claim.
+            if (!(_level >= FeatureLevels.HoldsApart && holder.Claim.IsKept))
                 Reach(holder.Claim.Session);
         }
     }

@@ -82,7 +82,7 @@ internal static class SnapshotHoldings
             if (part.Resource.Queue.Count >= state.Settings.WaitersPerResource)
                 reader.Fail($"too many wait for '{part.Resource.Name}'.");
         }
-        state.Holdings.RestoreWait(claim);
+        state.Holdings.RestoreWait(claim, state.LogTimeUs);
     }
 
     private static void RestoreHolding(CoordinationState state, SnapshotReader reader, Claim claim)
