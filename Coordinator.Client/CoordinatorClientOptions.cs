@@ -45,8 +45,8 @@ public sealed class CoordinatorClientOptions
     public string? Labels { get; set; }
 
     /// <summary>
-    /// Most requests that may be open at a time in one group, 1 to 1,024, and as many acquires beside them. Who waits for what this
-    /// client itself holds, or waits for already, doesn't count; waits for one semaphore take half of it at the most.
+    /// The maximum number of open requests in one group, from 1 to 1,024. The same limit applies separately to acquires
+    /// that wait at the server. Further acquires wait in the client, and still get a lock that is free.
     /// </summary>
     public int OpenRequestsMax { get; set; } = 1024;
 

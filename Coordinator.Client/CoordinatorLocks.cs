@@ -42,9 +42,10 @@ public class CoordinatorLocks : CoordinatorHoldings
         TryAcquireAllAsync([name], options, cancellationToken);
 
     /// <summary>
-    /// Waits until all of the locks are free at once, and takes them together: at most 32. Nothing is held meanwhile, so
-    /// that two who want the same locks in another order never block each other. In a cluster of several groups they have
-    /// to be in one: a common namespace, such as "orders/…", sees to it. Others are refused with
+    /// Waits until all of the locks (at most 32) are free, and acquires them together. The request holds nothing while
+    /// it waits and lets other callers pass, so it does not deadlock with a request for the same locks in another order
+    /// or with code that keeps a lock order. In a cluster of several groups, the locks must be in one group, which a
+    /// common namespace such as "orders/…" ensures. Otherwise, the request fails with
     /// <see cref="ErrorCode.SpansGroups"/>.
     /// </summary>
     /// <inheritdoc cref="AcquireAsync"/>

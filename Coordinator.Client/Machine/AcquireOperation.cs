@@ -40,13 +40,44 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// <summary>The client's own queues for what it wants; none for what a session may hold many times.</summary>
     public IReadOnlyList<LocalQueue> Queues { get; set; } = [];
 
-    /// <summary>Its place in each queue, behind others of this client.</summary>
+    /// <summary>
+    /// The nodes of the acquire in the lists of <see cref="LocalQueues"/>, while it waits in the client.
+    /// </summary>
     public List<LinkedListNode<AcquireOperation>> Places { get; } = [];
 
     public bool IsInLocalQueue => Places.Count > 0;
 
-    /// <summary>To the cluster: a caller who waits for it counts towards the client's limit.</summary>
-    public bool IsPassedOn { get; set; }
+    /// <summary>The position of the acquire in the order of the client's queues.</summary>
+    public long Arrival { get; set; }
+
+    /// <summary>The time at which the acquire started to wait.</summary>
+    public TimeSpan ArrivedAt { get; set; }
+
+    /// <summary>The time of the next yield of a request for several locks, or of the next probe.</summary>
+    public TimeSpan YieldAt { get; set; } = TimeSpan.MaxValue;
+
+    /// <summary>The time of the last yield.</summary>
+    public TimeSpan YieldedAt { get; set; } = TimeSpan.MinValue;
+
+    /// <summary>Whether the acquire has one of the client's slots for waiting at the server.</summary>
+    public bool HasWaitSlot { get; set; }
+
+    /// <summary>Whether the acquire is sent without a wait because the client has no wait slot for it.</summary>
+    public bool IsProbe { get; set; }
+
+    /// <summary>The node of the acquire among those that need a wait slot, after a probe has failed.</summary>
+    public LinkedListNode<AcquireOperation>? SlotPlace { get; set; }
+
+    /// <summary>
+    /// Whether the acquire continues to wait in the client after its request to the server has ended.
+    /// </summary>
+    public bool ReturnsToQueue { get; set; }
+
+    /// <summary>Whether the acquire is a try, or a wait that expired in the client and ends with a try.</summary>
+    public bool IsTrying { get; set; } = wait == TimeSpan.Zero;
+
+    /// <summary>The number of the first quorum check that started after this try.</summary>
+    public long QuorumCheck { get; set; }
 
     /// <summary>Its session's holding when this was sent, which it may turn out to have entered once more.</summary>
     public Holding? Joins { get; set; }
@@ -74,9 +105,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     {
         get
         {
-            TimeSpan due = IsInLocalQueue ? WaitEnd : base.NextDue;
-            if (Caller is not null && IsLongAt < due)
-                due = IsLongAt;
+            TimeSpan due = !IsInLocalQueue ? base.NextDue : IsTrying ? GiveUpAt : WaitEnd;
+            if (Caller is not null)
+                due = MachineClock.Earlier(due, MachineClock.Earlier(IsLongAt, YieldAt));
             return !IsInLocalQueue && Caller is not null && Cancel is null && CancelAt < due ? CancelAt : due;
         }
     }
@@ -88,7 +119,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     {
         TimeSpan remaining = WaitEnd - now;
         // What is left of a bounded wait may be nothing: then one try is still owed.
-        long waitMicroseconds = !IsBounded ? -1 : IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
+        long waitMicroseconds = IsProbe ? 0 : !IsBounded ? -1 : IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
         AcquireLock acquire = Request.ToAcquireLock(waitMicroseconds, Upgrades is not null);
         acquire.UpgradedRequestId = Upgrades?.RequestId ?? 0;
         return new Command { AcquireLock = acquire };

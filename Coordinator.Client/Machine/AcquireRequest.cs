@@ -62,6 +62,18 @@ internal sealed record AcquireRequest
 
     public ResourceKey KeyOf(int part) => new(Kind, Names[part]);
 
+    /// <summary>
+    /// Whether the caller might already hold the lock, so that waiting for the client's holders could deadlock.
+    /// </summary>
+    public bool MayHoldAlready => IsReentrant || !IsConcurrent;
+
+    /// <summary>
+    /// Returns whether the two requests share one grant of the session, whichever reaches the server first.
+    /// </summary>
+    public bool CanShareWith(AcquireRequest other) =>
+        this is { Names.Count: 1, IsUpgradeable: false } && other is { Names.Count: 1, IsUpgradeable: false }
+        && IsShared == other.IsShared && (IsShared || (IsReentrant && other.IsReentrant));
+
     /// <summary>Whether what this was granted is all that the other asks for. Those who wait elsewhere see this one's label.</summary>
     public bool CanServe(AcquireRequest other) => other.IsKept && other.Label == Label;
 

@@ -28,6 +28,9 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     /// <summary>Of its acquire.</summary>
     public required long RequestId { get; init; }
 
+    /// <summary>The <see cref="AcquireOperation.Arrival"/> of the acquire that uses the lock.</summary>
+    public long Arrival { get; set; }
+
     long ITimed.Id => RequestId;
 
     TimeSpan ITimed.Due { get; set; }

@@ -22,24 +22,17 @@ internal sealed partial class Holdings
             return;
         }
         acquire.Queues = acquire.Upgrades?.Queues ?? _queues.Of(acquire.Request);
-        if (acquire.Queues.All(queue => queue.LetsPass(acquire) && queue.Admits(acquire)))
+        (acquire.Arrival, acquire.ArrivedAt) = (_queues.NextArrival(), clock.Monotonic);
+        if (acquire.IsTrying)
         {
-            // Only who comes is refused, not who has waited in a queue, nor who upgrades: others may wait for him.
-            if (callers.HasRoomForAcquire || acquire.Upgrades is not null || FindKept(acquire) is not null)
-            {
-                PassOn(acquire);
-                return;
-            }
-            callers.RefuseForRoom(acquire);
-            Serve(acquire.Queues);
+            BeginTry(acquire);
             return;
         }
-        _queues.LookForWaiters(acquire.Queues);
-        if (acquire.IsTry)
+        if (acquire.Request.Names.Count > 1)
+            ScheduleYield(acquire);
+        if (_queues.CanGo(acquire))
         {
-            // This very client holds the name, or is before the try in the queue for it.
-            callers.Complete(acquire, EndOfLocalWait(acquire));
-            Serve(acquire.Queues);
+            PassOn(acquire);
         }
         else if (IsOwnDeadlock(acquire))
         {
@@ -48,15 +41,10 @@ internal sealed partial class Holdings
         }
         else
         {
+            _queues.LookForWaiters(acquire.Queues);
             _queues.Enter(acquire);
         }
     }
-
-    /// <summary>What those before it wait for may be nothing but the cluster.</summary>
-    private Completion EndOfLocalWait(AcquireOperation acquire) =>
-        link.IsClusterAway && acquire.Queues.All(queue => queue.Holdings.Count == 0)
-            ? new Completion.TimedOut($"The cluster can't be reached. {link.Trouble}", link.Refusal)
-            : new Completion.NotAcquired();
 
     private static ErrorCode? RefusalOfUpgrade(Holding holding) =>
         holding.Node is null ? ErrorCode.LockNotHeld
@@ -67,9 +55,12 @@ internal sealed partial class Holdings
     /// <summary>Nobody of this client is in the way: on to the cluster.</summary>
     private void PassOn(AcquireOperation acquire)
     {
+        _queues.TakeSlot(acquire);
         if (TakeKept(acquire))
+        {
+            _queues.ReleaseSlot(acquire);
             return;
-        callers.PassOn(acquire);
+        }
         if (acquire.Upgrades is not { } shared)
         {
             open.Enqueue(acquire);
@@ -97,6 +88,7 @@ internal sealed partial class Holdings
             next.GiveUpAt = UnsentEnd(next);
             PassOn(next);
         }
+        ServeTries(queue);
         _queues.RemoveIfIdle(queue);
     }
 
@@ -118,13 +110,31 @@ internal sealed partial class Holdings
     {
         _queues.Leave(acquire);
         Serve(acquire.Queues);
+        UpdateQuorumCheck();
+    }
+
+    /// <summary>
+    /// Ends a wait that expired in the client with a try, which distinguishes a held lock from an outage.
+    /// </summary>
+    private void EndLocalWait(AcquireOperation acquire)
+    {
+        _queues.Leave(acquire);
+        (acquire.IsTrying, acquire.IsLongAt, acquire.YieldAt) = (true, TimeSpan.MaxValue, TimeSpan.MaxValue);
+        acquire.GiveUpAt = UnsentEnd(acquire);
+        BeginTry(acquire);
+        Serve(acquire.Queues);
     }
 
     /// <summary>It occupies nothing any more.</summary>
     public void LeaveQueues(AcquireOperation acquire)
     {
         foreach (LocalQueue queue in acquire.Queues)
-            queue.Acquires.Remove(acquire);
+            queue.Leave(acquire);
+        _queues.ReleaseSlot(acquire);
+        if (acquire is { ReturnsToQueue: true, Caller: not null })
+            Requeue(acquire);
+        while (_queues.TakeNextForSlot() is { } next)
+            Serve(next.Queues);
         Serve(acquire.Queues);
     }
 
@@ -154,12 +164,12 @@ internal sealed partial class Holdings
             open.Arm(acquire);
             TellOfLongWait(acquire);
         }
-        if (acquire.IsInLocalQueue)
+        if (clock.Monotonic >= acquire.YieldAt)
+            Yield(acquire);
+        if (acquire is { IsInLocalQueue: true, IsTrying: false })
         {
-            if (clock.Monotonic < acquire.WaitEnd)
-                return true;
-            callers.Complete(acquire, EndOfLocalWait(acquire));
-            StopLocalWait(acquire);
+            if (clock.Monotonic >= acquire.WaitEnd)
+                EndLocalWait(acquire);
             return true;
         }
         // The silo should have ended the wait: a caller is told "not acquired" only on the log's word.
@@ -189,12 +199,27 @@ internal sealed partial class Holdings
             Withdraw(acquire);
             return;
         }
-        bool isEnd = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired;
+        if (acquire.Cancel is null && CanWait(acquire) && IsOverLimit(acquire, result))
+        {
+            WaitForCapacity(acquire, result.Error);
+            return;
+        }
+        bool isEnd = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
+        if (acquire.IsProbe && CanWait(acquire) && (isEnd || result.Error == ErrorCode.GrantsHeldBack))
+        {
+            ResolveAndRequeue(acquire);
+            return;
+        }
         bool isRepeatable = result.Outcome == Outcome.Cancelled
             || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
+        if (acquire.Cancel is not null && (isEnd || isRepeatable))
+        {
+            EndCanceled(acquire);
+            return;
+        }
         // Cancelled by nobody here, or overtaken by this client's own release: asked for anew, as long as it may wait.
-        bool isAskedAnew = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null, IsTry: false }
-            && acquire.WaitEnd > clock.Monotonic;
+        bool isAskedAnew = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
+            && (CanWait(acquire) || MetAnotherTry(acquire, result));
         if (isAskedAnew || MakeRoomFor(acquire, result))
         {
             AskAnew(acquire);

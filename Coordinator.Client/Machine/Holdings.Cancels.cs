@@ -67,7 +67,7 @@ internal sealed partial class Holdings
         {
             OnGranted(acquire, result);
         }
-        else if (acquire is { IsDetached: true, Caller: not null } && acquire.WaitEnd > clock.Monotonic)
+        else if (acquire is { IsDetached: true, Caller: not null, Request.Names.Count: 1 } && acquire.WaitEnd > clock.Monotonic)
         {
             // The caller still waits, so the client acquires again. A repeat that is in transit has to be rejected first.
             open.Close(cancel);
@@ -78,8 +78,7 @@ internal sealed partial class Holdings
         }
         else
         {
-            callers.Complete(acquire, new Completion.NotAcquired());
-            Resolve(acquire);
+            EndCanceled(acquire);
         }
         open.Close(cancel);
         FinishCancel(cancel);

@@ -36,6 +36,11 @@ internal sealed partial class Holdings
     private void Grant(AcquireOperation acquire, CommandResult result)
     {
         Holding holding = Hold(acquire, result);
+        if (WouldOvertake(acquire, result))
+        {
+            StandBack(acquire, holding);
+            return;
+        }
         bool isWanted = acquire.Caller is not null;
         if (isWanted && !IsMeasured(acquire, holding, result))
         {
@@ -56,6 +61,28 @@ internal sealed partial class Holdings
             GiveBack(holding);
     }
 
+    /// <summary>
+    /// Returns whether a reader entered the session's lock while another client waits for it. The client learns of that
+    /// waiter only from this response. Readers that arrived before the session was granted the lock stay.
+    /// </summary>
+    private static bool WouldOvertake(AcquireOperation acquire, CommandResult result) =>
+        result.Awaited && acquire is { Caller: not null, Request: { IsShared: true, MayHoldAlready: false }, Queues: [var queue] }
+        && acquire.Arrival > queue.LastArrivalBeforeGrant;
+
+    private void StandBack(AcquireOperation acquire, Holding holding)
+    {
+        if (acquire.Cancel is null && CanWait(acquire))
+        {
+            ResolveAndRequeue(acquire);
+        }
+        else
+        {
+            callers.Complete(acquire, new Completion.NotAcquired());
+            Resolve(acquire);
+        }
+        GiveBack(holding);
+    }
+
     private void HandOut(Holding holding, AcquireOperation acquire)
     {
         holding.IsHandedOut |= acquire.Caller is not null;
@@ -67,15 +94,19 @@ internal sealed partial class Holdings
         Session session = acquire.Session!;
         // Permits that are held keep out nobody of this client.
         IReadOnlyList<LocalQueue> occupied = acquire.Request.IsCounted ? [] : acquire.Queues;
-        Holding holding = new(session, acquire.Request, occupied) { RequestId = acquire.Slot!.RequestId };
+        Holding holding = new(session, acquire.Request, occupied) { RequestId = acquire.Slot!.RequestId, Arrival = acquire.Arrival };
         holding.Take(result);
         holding.Node = session.Holdings.AddLast(holding);
         foreach (LocalQueue queue in occupied)
         {
             queue.Acquires.Remove(acquire);
             queue.Holdings.Add(holding);
-            queue.IsAwaited |= result.Awaited;
+            queue.IsAwaited = result.Awaited;
+            if (result.Holds == 0)
+                queue.LastArrivalBeforeGrant = _queues.LastArrival;
         }
+        foreach (LocalQueue queue in acquire.Queues)
+            queue.GrowCapacity();
         Observe(session);
         return holding;
     }

@@ -100,6 +100,7 @@ internal sealed partial class Holdings
         if (FindKept(acquire) is { } kept)
         {
             _unused.Remove(kept);
+            kept.Arrival = acquire.Arrival;
             callers.Complete(acquire, new Completion.Acquired(kept));
             return true;
         }

@@ -56,6 +56,8 @@ internal sealed partial class Holdings(
             OnMeasured(mark, answer);
         else if (query.Searches is { } search)
             OnSearched(search, answer);
+        else if (query == _quorumCheck)
+            OnQuorumChecked(hasQuorum: true);
         else if (query.LooksAt is { } queue)
             OnLooked(queue, answer.Locks.Any(info => info.Waiters.Count > 0));
     }
@@ -67,6 +69,8 @@ internal sealed partial class Holdings(
             Lose(unmeasured, "What is left of its maximum hold could not be read.", isOverInLog: false);
         if (query.LooksAt is { } queue)
             OnLooked(queue, isAwaited: false);
+        if (query == _quorumCheck)
+            OnQuorumChecked(hasQuorum: false);
     }
 
     public void Stop() => _queues.Stop();

@@ -1,14 +1,17 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The client's own queue for one resource. A session can hold or wait for it once; so further callers of this client
-/// wait here, first come first served, but for those who may enter what the session holds already. Of a semaphore many may wait,
-/// and what is held is not noted here. Invariant: more than one occupant only of such; waiters only behind an occupant, of this queue
-/// or of another that they also need.
+/// The client's queue for one resource. A session holds or waits for a lock only once, so other callers of the client
+/// wait here in order of arrival. Invariant: the queue has several occupants only if they can share the session's
+/// grant, or if the resource is a semaphore. Permits that are held do not occupy the queue.
 /// </summary>
-/// <param name="waitsMax">Of a semaphore: so many wait at the cluster, the others here.</param>
-internal sealed class LocalQueue(ResourceKey key, int waitsMax)
+internal sealed class LocalQueue(ResourceKey key)
 {
+    // The server's default limit, both for the waiters of a resource and for the entries into a lock.
+    private const int MaxCapacity = 1024;
+
+    private double _capacity = MaxCapacity;
+
     public ResourceKey Key { get; } = key;
 
     /// <summary>The acquires that were passed on to the cluster and whose end is not known.</summary>
@@ -18,16 +21,32 @@ internal sealed class LocalQueue(ResourceKey key, int waitsMax)
 
     public LinkedList<AcquireOperation> Waiting { get; } = new();
 
+    /// <summary>The tries whose result depends on one of <see cref="Acquires"/>. They block no waiter.</summary>
+    public LinkedList<AcquireOperation> Tries { get; } = new();
+
     /// <summary>
-    /// Others of the cluster wait behind the readers of this client. No more of them enter until these have left, or nobody waits any more:
-    /// otherwise readers that overlap would pass a writer for ever.
+    /// Whether another client waits behind this client's readers. New readers wait until the current readers or that
+    /// waiter have left. Otherwise, overlapping readers could pass a writer forever.
     /// </summary>
     public bool IsAwaited { get; set; }
 
     /// <summary>The cluster is being asked whether that is still so.</summary>
     public bool IsLookedAt { get; set; }
 
-    public bool IsIdle => Acquires.Count == 0 && Holdings.Count == 0 && Waiting.Count == 0;
+    /// <summary>
+    /// The last arrival before the session was granted the lock. Readers up to this one enter together.
+    /// </summary>
+    public long LastArrivalBeforeGrant { get; set; }
+
+    public int OccupantCount => Acquires.Count + Holdings.Count;
+
+    public bool IsIdle => OccupantCount == 0 && Waiting.Count == 0 && Tries.Count == 0;
+
+    /// <summary>Whether a caller of this client holds the lock.</summary>
+    public bool IsInUse => Holdings is not ([] or [{ Unused: not null }]);
+
+    /// <summary>Whether the occupants keep out every waiter that does not reenter the lock.</summary>
+    public bool IsClosed => IsInUse ? !IsHeldShared : Acquires.Count > 0;
 
     public bool IsUpgrading =>
         Waiting.First is { Value.Upgrades: not null } || Acquires.Exists(acquire => acquire.Upgrades is not null);
@@ -38,38 +57,64 @@ internal sealed class LocalQueue(ResourceKey key, int waitsMax)
 
     private bool IsHeldShared => Holdings.TrueForAll(holding => holding.IsShared);
 
-    /// <summary>Whether <paramref name="acquire"/> may go to the cluster now, apart from who else waits.</summary>
+    private bool HasCapacity => OccupantCount + 1 <= _capacity;
+
+    /// <summary>
+    /// Returns whether the occupants let <paramref name="acquire"/> go to the cluster, regardless of other waiters.
+    /// </summary>
     public bool Admits(AcquireOperation acquire)
     {
-        // A try doesn't wait. Whether there are permits only the cluster knows.
+        // Only the cluster knows whether permits are available.
         if (acquire.Request.IsCounted)
-            return acquire.IsTry || Acquires.Count < waitsMax;
+            return acquire.IsTrying || HasCapacity;
         // The other readers' holding would become exclusive with it: it goes once they have left.
         if (acquire.Upgrades is not null)
             return Acquires.Count == 0 && Holdings.Count == 1;
-        if (Holdings.Count == 0 || Holdings is [{ Unused: not null }])
-            return Acquires.Count == 0;
+        if (!IsInUse)
+            return Acquires.Count == 0 || (acquire.IsTrying && !IsAwaited && HasCapacity && Acquires.TrueForAll(other => CanJoin(acquire, other)));
         if (Acquires.Exists(other => other.Upgrades is not null))
             return false;
         if (!IsHeldShared)
             return acquire.Request.IsReentrant;
-        // Who enters again, or says that nothing else goes on here, would wait for itself.
-        return acquire.Request is { IsShared: true, IsUpgradeable: false }
-            && (!IsAwaited || acquire.Request.IsReentrant || !acquire.Request.IsConcurrent);
+        if (acquire.Request is not { IsShared: true, IsUpgradeable: false })
+            return false;
+        // The remote waiter may have left, so a try goes to the cluster. Overlapping tries would block that waiter.
+        return acquire.Request.MayHoldAlready || (HasCapacity && (!IsAwaited || (acquire.IsTrying && Acquires.Count == 0)));
     }
+
+    /// <summary>Returns whether a try can pass a waiter because the two would share the lock.</summary>
+    /// <remarks>
+    /// A waiter that is behind tries alone goes next. Otherwise, overlapping tries could pass it forever.
+    /// </remarks>
+    public bool LetsJoin(AcquireOperation acquire, AcquireOperation waiter) =>
+        acquire.IsTrying && CanJoin(acquire, waiter) && (IsInUse || Acquires.Exists(other => !other.IsTrying));
+
+    /// <summary>
+    /// Returns whether a try fails regardless of how the cluster responds to the client's earlier acquires.
+    /// </summary>
+    public bool HasRivalOf(AcquireOperation tried) => Acquires.Concat(Waiting).Any(other =>
+        other.Caller is not null && !CanJoin(tried, other)
+        // A failed try shows only that a request which needs at least as much fails too.
+        && (!other.IsTrying || (other.Request.Names.Count == 1 && (!tried.Request.IsShared || (tried.Request.IsUpgradeable && other.Request.IsShared)))));
+
+    /// <summary>The server rejected one of the acquires because of a limit, so only the other occupants fit.</summary>
+    public void ReduceCapacity() => _capacity = Math.Clamp(OccupantCount - 1, 1, _capacity);
+
+    /// <summary>Counts a grant. The capacity grows by one after as many grants as fit at a time.</summary>
+    public void GrowCapacity() => _capacity = Math.Min(_capacity + 1 / _capacity, MaxCapacity);
 
     public void Leave(Holding holding)
     {
         Holdings.Remove(holding);
-        IsAwaited &= Holdings.Count > 0;
+        IsAwaited &= OccupantCount > 0;
     }
 
-    /// <summary>
-    /// Whether those who wait are no hindrance. Who enters again may be what the others wait for, and an upgrade goes
-    /// first, as in the cluster's queue.
-    /// </summary>
-    public bool LetsPass(AcquireOperation acquire) => Waiting.Count == 0
-        || acquire.Upgrades is not null
-        || acquire is { IsTry: true, Request.IsCounted: true }
-        || (acquire.Request.IsReentrant && Holdings.Count > 0);
+    public void Leave(AcquireOperation acquire)
+    {
+        Acquires.Remove(acquire);
+        IsAwaited &= OccupantCount > 0;
+    }
+
+    private static bool CanJoin(AcquireOperation acquire, AcquireOperation other) =>
+        other is { Caller: not null, Cancel: null, Upgrades: null } && acquire.Request.CanShareWith(other.Request);
 }

@@ -11,11 +11,6 @@ internal sealed record MachineOptions
     public string ClientName { get; init; } = "";
     public int OpenRequestsMax { get; init; } = 1024;
 
-    /// <summary>
-    /// Of waits for one semaphore at the cluster; more wait in the client's own queue. What nobody gives back must not keep out everything else.
-    /// </summary>
-    public int WaitsPerNameMax => Math.Max(OpenRequestsMax / 2, 1);
-
     /// <summary>That all of this machine's requests are for.</summary>
     public int Group { get; init; }
 

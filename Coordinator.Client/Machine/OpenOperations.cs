@@ -109,13 +109,19 @@ internal sealed class OpenOperations(
     /// <summary>Back to those not sent yet, for the next session.</summary>
     public void SendInNextSession(CommandOperation operation)
     {
+        Reset(operation);
+        Enqueue(operation);
+    }
+
+    /// <summary>Closes the command and prepares it to be sent as a new request.</summary>
+    public void Reset(CommandOperation operation)
+    {
         Close(operation);
         operation.Slot = null;
         operation.Frame = null;
         operation.Sends = 0;
         operation.RetryAt = TimeSpan.MaxValue;
         operation.Id = NewId();
-        Enqueue(operation);
     }
 
     public void Send(Operation operation)

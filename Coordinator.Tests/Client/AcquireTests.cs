@@ -240,8 +240,7 @@ public sealed class AcquireTests
     public void Who_stands_in_the_clients_own_line_is_told_too_that_the_cluster_is_away()
     {
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
-        object busy = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[busy]);
+        object early = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
         object waiting = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(1)));
         for (int i = 0; i < 3; i++)
         {
@@ -253,6 +252,8 @@ public sealed class AcquireTests
 
         Assert.Contains("refused", Assert.IsType<Completion.TimedOut>(_host.Completed[tried]).Message, StringComparison.Ordinal);
         Assert.IsType<Completion.TimedOut>(_host.Completed[waiting]);
+        _host.PassTicking(TimeSpan.FromSeconds(1));
+        Assert.IsType<Completion.TimedOut>(_host.Completed[early]);
     }
 
     [Fact]

@@ -482,7 +482,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task More_acquires_than_allowed_are_refused_at_once_and_one_jammed_lock_keeps_nobody_out()
+    public async Task A_client_without_a_free_wait_slot_still_acquires_a_free_lock_and_writes()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient other = Connect(silo);
@@ -493,7 +493,7 @@ public sealed class CoordinatorClientTests
         // All but the first stand in the client's own line.
         Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", Patience))];
         Task<LockHandle> second = client.Locks.AcquireAsync("b", Patience);
-        await Assert.ThrowsAsync<TooManyOpenRequestsException>(() => client.Locks.AcquireAsync("c", Patience));
+        await (await client.Locks.AcquireAsync("c", Patience)).ReleaseAsync();
         await client.Configuration.PutAsync("k", "v");
 
         await a.ReleaseAsync();

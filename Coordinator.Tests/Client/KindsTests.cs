@@ -223,12 +223,12 @@ public sealed class KindsTests
     {
         var (held, _) = _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
-        object behind = _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Empty(_host.Sent);
 
         Release(held);
         ClientFrame both = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(("a", "b"), (both.Command.AcquireLock.Name, Assert.Single(both.Command.AcquireLock.Also).Name));
+        object behind = _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Empty(_host.Sent);
         _host.Answer(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
         Holding holding = Granted(caller);

@@ -25,9 +25,9 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
     /// <summary>How often the state had no room for a request.</summary>
     public int Refusals { get; private set; }
 
-    public MachineHost Add()
+    public MachineHost Add(int openRequestsMax = 1024)
     {
-        MachineHost host = new() { FirstNonce = (byte)(_hosts.Count * 50) };
+        MachineHost host = new(openRequestsMax) { FirstNonce = (byte)(_hosts.Count * 50) };
         _hosts.Add(host);
         return host;
     }

@@ -97,7 +97,7 @@ public sealed class RetryTests
         ClientFrame wait = new();
         for (int i = 0; i < 950; i++)
         {
-            AcquireRequest permit = new() { Kind = HoldingKind.Semaphore, Names = [$"imports/{i % 2}"], Permits = 1, Limit = 3 };
+            AcquireRequest permit = new() { Kind = HoldingKind.Semaphore, Names = [$"imports/{i}"], Permits = 1, Limit = 3 };
             _host.Submit(new AcquireOperation(permit, Timeout.InfiniteTimeSpan));
             wait = _host.Take(Command.OperationOneofCase.AcquireLock);
         }
@@ -549,8 +549,8 @@ public sealed class RetryTests
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(new AcquireOperation("jammed", Timeout.InfiniteTimeSpan)))];
         Assert.Empty(host.Completed.Keys.Intersect(waiting));
         object[] others = [.. Enumerable.Range(0, 3).Select(i => host.Submit(new AcquireOperation($"other {i}", Timeout.InfiniteTimeSpan)))];
-        Assert.Equal(others[2], Assert.Single(host.Completed.Keys.Intersect(others)));
-        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<Completion.Refused>(host.Completed[others[2]]).Code);
+        Assert.Empty(host.Completed.Keys.Intersect(others));
+        Assert.Equal([-1, -1, 0], host.Sent.Select(frame => frame.Command.AcquireLock.WaitUs));
         host.Sent.Clear();
         object put = host.Submit(Put());
         host.Answer(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);

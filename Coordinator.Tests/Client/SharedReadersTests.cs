@@ -127,7 +127,6 @@ public sealed class SharedReadersTests
         Take(cluster, client, Read);
         AcquireOperation write = new("a", Timeout.InfiniteTimeSpan);
         cluster.Submit(other, write);
-        Take(cluster, client, Read);
         object waiting = cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan));
         object tried = cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
         Assert.IsType<Completion.NotAcquired>(client.Completed[tried]);

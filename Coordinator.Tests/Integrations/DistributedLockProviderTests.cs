@@ -117,4 +117,25 @@ public sealed class DistributedLockProviderTests
 
         static async Task UseAsync(ValueTask<IDistributedSynchronizationHandle> acquiring) => await (await acquiring).DisposeAsync();
     }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Both_forms_of_acquiring_all_locks_make_progress_against_each_other(bool isOneClient)
+    {
+        await using TestCluster cluster = new();
+        await using CoordinatorDistributedSynchronizationProvider atOnce = new(cluster.CreateClient("at once"));
+        await using CoordinatorDistributedSynchronizationProvider other = new(cluster.CreateClient("in order"));
+        IDistributedLockProvider inOrder = isOneClient ? atOnce : other;
+
+        await Task.WhenAll(
+            RepeatAsync(() => atOnce.AcquireAllLocksAsync(["a", "b"])),
+            RepeatAsync(() => inOrder.AcquireAllLocksAsync(["a", "b"]))).WaitAsync(Patience);
+
+        static async Task RepeatAsync(Func<ValueTask<IDistributedSynchronizationHandle>> acquire)
+        {
+            for (int round = 0; round < 30; round++)
+                await (await acquire()).DisposeAsync();
+        }
+    }
 }

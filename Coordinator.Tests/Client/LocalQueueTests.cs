@@ -1,0 +1,299 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>
+/// Tries and waits that meet other callers of the same client, or a limit of the client or the server.
+/// </summary>
+public sealed class LocalQueueTests
+{
+    private static readonly TimeSpan Forever = Timeout.InfiniteTimeSpan;
+    private static readonly AcquireRequest Read = new() { Names = ["a"], IsShared = true };
+    private static readonly AcquireRequest Write = new() { Names = ["a"] };
+
+    private readonly MachinesOnState _cluster = new(FeatureLevels.Known);
+
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(0, FeatureLevels.Known)]
+    [InlineData(3, FeatureLevels.Known)]
+    public void Simultaneous_tries_of_a_read_lock_all_succeed(int waitingReaders, int level)
+    {
+        MachinesOnState cluster = new(level);
+        MachineHost client = Connect(cluster);
+
+        object[] readers = [.. Submit(client, waitingReaders, Read, Forever), .. Submit(client, 20, Read, TimeSpan.Zero)];
+        cluster.Run();
+
+        Assert.All(readers, reader => Assert.IsType<Completion.Acquired>(client.Completed[reader]));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    public void Simultaneous_tries_of_a_read_lock_all_fail_while_a_writer_holds_it(int waitingReaders)
+    {
+        Take(_cluster, Connect(_cluster), Write);
+        MachineHost client = Connect(_cluster);
+        Submit(client, waitingReaders, Read, Forever);
+
+        object[] tries = Submit(client, 20, Read, TimeSpan.Zero);
+        _cluster.Run();
+
+        Assert.All(tries, tried => Assert.IsType<Completion.NotAcquired>(client.Completed[tried]));
+    }
+
+    [Fact]
+    public void Exactly_one_of_simultaneous_exclusive_tries_succeeds()
+    {
+        MachineHost client = Connect(_cluster);
+
+        object[] tries = Submit(client, 20, Write, TimeSpan.Zero);
+        _cluster.Run();
+
+        Assert.IsType<Completion.Acquired>(client.Completed[tries[0]]);
+        Assert.All(tries[1..], tried => Assert.IsType<Completion.NotAcquired>(client.Completed[tried]));
+    }
+
+    [Fact]
+    public void A_try_of_a_read_lock_succeeds_behind_an_exclusive_try_that_fails()
+    {
+        Take(_cluster, Connect(_cluster), Read);
+        MachineHost client = Connect(_cluster);
+
+        object writer = client.Submit(new AcquireOperation(Write, TimeSpan.Zero));
+        object reader = _cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
+
+        Assert.IsType<Completion.NotAcquired>(client.Completed[writer]);
+        Assert.IsType<Completion.Acquired>(client.Completed[reader]);
+    }
+
+    [Fact]
+    public void A_try_succeeds_behind_an_acquire_that_is_being_canceled()
+    {
+        MachineHost client = Connect(_cluster);
+        AcquireOperation canceled = new(Write, Forever);
+        client.Submit(canceled);
+        client.Cancel(canceled);
+
+        object tried = _cluster.Submit(client, new AcquireOperation(Write, TimeSpan.Zero));
+
+        Assert.IsType<Completion.Acquired>(client.Completed[tried]);
+    }
+
+    [Theory]
+    [InlineData(false, 0, 0)]
+    [InlineData(true, 0, 0)]
+    [InlineData(false, 60, 0)]
+    [InlineData(false, 60, 1)]
+    public void Callers_behind_an_unanswered_acquire_time_out_during_an_outage(bool isShared, int firstWaitSeconds, int waitSeconds)
+    {
+        MachineHost client = Connect(_cluster);
+        AcquireRequest request = isShared ? Read : Write;
+        client.HasQuorum = false;
+        client.Submit(new AcquireOperation(request, TimeSpan.FromSeconds(firstWaitSeconds)));
+
+        object[] callers = Submit(client, 2, request, TimeSpan.FromSeconds(waitSeconds));
+        client.PassTicking(TimeSpan.FromSeconds(7));
+
+        Assert.All(callers, caller => Assert.IsType<Completion.TimedOut>(client.Completed[caller]));
+    }
+
+    [Theory]
+    [InlineData(FeatureLevels.KnownBefore)]
+    [InlineData(FeatureLevels.Known)]
+    public void A_burst_of_readers_does_not_overtake_a_writer_of_another_client(int level)
+    {
+        MachinesOnState cluster = new(level);
+        (MachineHost client, MachineHost other) = (Connect(cluster), Connect(cluster));
+        Holding first = Take(cluster, client, Read);
+        object writer = cluster.Submit(other, new AcquireOperation(Write, Forever));
+        cluster.Pass(TimeSpan.FromSeconds(3));
+
+        object[] tries = Submit(client, 2, Read, TimeSpan.Zero);
+        object[] readers = Submit(client, 20, Read, Forever);
+        cluster.Run();
+
+        Assert.Empty(readers.Intersect(client.Completed.Keys));
+        Assert.All(tries, tried => Assert.IsType<Completion.NotAcquired>(client.Completed[tried]));
+        cluster.Submit(client, new ReleaseOperation(first));
+        cluster.Submit(other, new ReleaseOperation(Assert.IsType<Completion.Acquired>(other.Completed[writer]).Holding));
+        Assert.All(readers, reader => Assert.IsType<Completion.Acquired>(client.Completed[reader]));
+    }
+
+    [Fact]
+    public void Readers_that_waited_together_enter_together_although_another_writer_waits()
+    {
+        (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
+        Holding written = Take(_cluster, other, Write);
+        object[] readers = Submit(client, 20, Read, Forever);
+        _cluster.Run();
+        _cluster.Submit(Connect(_cluster), new AcquireOperation(Write, Forever));
+
+        _cluster.Submit(other, new ReleaseOperation(written));
+
+        Assert.All(readers, reader => Assert.IsType<Completion.Acquired>(client.Completed[reader]));
+    }
+
+    [Fact]
+    public void A_try_of_a_read_lock_succeeds_as_soon_as_the_waiting_writer_has_left()
+    {
+        (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
+        Take(_cluster, client, Read);
+        AcquireOperation write = new(Write, Forever);
+        _cluster.Submit(other, write);
+        _cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
+        other.Cancel(write);
+        _cluster.Run();
+
+        object tried = _cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
+
+        Assert.IsType<Completion.Acquired>(client.Completed[tried]);
+    }
+
+    [Theory]
+    [InlineData(HoldingKind.Semaphore)]
+    [InlineData(HoldingKind.Lock)]
+    public void Callers_wait_in_the_client_while_the_queue_of_the_server_is_full(HoldingKind kind)
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known, new StateSettings { WaitersPerResource = 2 });
+        AcquireRequest request = kind == HoldingKind.Lock ? Write : Permit("s");
+        MachineHost[] clients = [.. Enumerable.Range(0, 5).Select(_ => Connect(cluster))];
+
+        List<(MachineHost, object)> callers = [.. clients.SelectMany(client => Submit(client, 10, request, Forever).Select(caller => (client, caller)))];
+
+        ReleaseAllInTurn(cluster, callers);
+    }
+
+    [Fact]
+    public void More_tasks_than_the_default_limit_of_waiters_all_get_a_permit()
+    {
+        MachineHost[] clients = [.. Enumerable.Range(0, 32).Select(_ => Connect(_cluster))];
+        AcquireRequest request = Permit("s") with { Limit = 100 };
+
+        ReleaseAllInTurn(_cluster, [.. clients.SelectMany(client => Submit(client, 50, request, Forever).Select(caller => (client, caller)))]);
+    }
+
+    [Fact]
+    public void Simultaneous_tries_of_a_read_lock_all_succeed_when_another_client_only_keeps_the_lock()
+    {
+        (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
+        Holding kept = Take(_cluster, other, Write with { IsKept = true });
+        object[] tries = Submit(client, 5, Read, TimeSpan.Zero);
+        _cluster.Run();
+
+        // The other client releases the lock when the cluster requests it.
+        kept.IsReleaseRequested = true;
+        _cluster.Submit(other, new ReleaseOperation(kept));
+        _cluster.Pass(TimeSpan.FromMilliseconds(100));
+
+        Assert.All(tries, tried => Assert.IsType<Completion.Acquired>(client.Completed[tried]));
+    }
+
+    [Fact]
+    public void A_bounded_wait_ends_without_the_lock_while_the_queue_of_the_server_is_full()
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known, new StateSettings { WaitersPerResource = 1 });
+        Take(cluster, Connect(cluster), Write);
+        cluster.Submit(Connect(cluster), new AcquireOperation(Write, Forever));
+        MachineHost client = Connect(cluster);
+
+        object caller = cluster.Submit(client, new AcquireOperation(Write, TimeSpan.FromSeconds(3)));
+        cluster.Pass(TimeSpan.FromSeconds(2.9));
+        Assert.DoesNotContain(caller, client.Completed.Keys);
+        cluster.Pass(TimeSpan.FromSeconds(1));
+
+        Assert.IsType<Completion.NotAcquired>(client.Completed[caller]);
+    }
+
+    [Theory]
+    [InlineData(1024, 3000)]
+    [InlineData(4, 30)]
+    public void Readers_beyond_the_reentry_limit_wait_in_the_client(int limit, int readers)
+    {
+        MachinesOnState cluster = new(FeatureLevels.Known, new StateSettings { ReentriesPerHolding = limit });
+        (MachineHost client, MachineHost other) = (Connect(cluster), Connect(cluster));
+        Holding written = Take(cluster, other, Write);
+        List<(MachineHost, object)> callers = [.. Submit(client, readers, Read, Forever).Select(caller => (client, caller))];
+        cluster.Run();
+
+        cluster.Submit(other, new ReleaseOperation(written));
+
+        ReleaseAllInTurn(cluster, callers);
+    }
+
+    [Fact]
+    public void Two_busy_semaphores_leave_room_to_acquire_and_to_wait_for_other_locks()
+    {
+        (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
+        Holding written = Take(_cluster, other, Write);
+        foreach (string name in (string[])["s", "t"])
+        {
+            Take(_cluster, other, Permit(name));
+            Submit(client, 600, Permit(name), Forever);
+        }
+        _cluster.Run();
+
+        object free = _cluster.Submit(client, new AcquireOperation("free", Forever));
+        object waiting = _cluster.Submit(client, new AcquireOperation(Write, Forever));
+        _cluster.Submit(other, new ReleaseOperation(written));
+
+        Assert.IsType<Completion.Acquired>(client.Completed[free]);
+        Assert.IsType<Completion.Acquired>(client.Completed[waiting]);
+    }
+
+    [Fact]
+    public void Callers_beyond_the_limit_of_the_client_get_free_locks_and_wait_for_busy_ones()
+    {
+        (MachineHost client, MachineHost other) = (Connect(_cluster, openRequestsMax: 2), Connect(_cluster));
+        string[] names = ["a", "b", "c", "d"];
+        Holding[] held = [.. names.Select(name => Take(_cluster, other, new AcquireRequest { Names = [name] }))];
+        object[] callers = [.. names.Select(name => _cluster.Submit(client, new AcquireOperation(name, Forever)))];
+        Assert.Equal(2, _cluster.Group.State.WaitingCount);
+        Assert.Empty(callers.Intersect(client.Completed.Keys));
+
+        Take(_cluster, client, new AcquireRequest { Names = ["free"] });
+
+        // No wait ends at the server, so the client has to try again to find that "d" is free.
+        _cluster.Submit(other, new ReleaseOperation(held[3]));
+        _cluster.Pass(TimeSpan.FromSeconds(1));
+        Assert.IsType<Completion.Acquired>(client.Completed[callers[3]]);
+
+        // The wait for "c" takes the place of the wait for "a".
+        _cluster.Submit(other, new ReleaseOperation(held[0]));
+        _cluster.Submit(other, new ReleaseOperation(held[2]));
+        Assert.IsType<Completion.Acquired>(client.Completed[callers[2]]);
+    }
+
+    internal static MachineHost Connect(MachinesOnState cluster, int openRequestsMax = 1024)
+    {
+        MachineHost client = cluster.Add(openRequestsMax);
+        cluster.Submit(client, new OpenSessionOperation());
+        return client;
+    }
+
+    internal static Holding Take(MachinesOnState cluster, MachineHost client, AcquireRequest request) =>
+        Assert.IsType<Completion.Acquired>(client.Completed[cluster.Submit(client, new AcquireOperation(request, Forever))]).Holding;
+
+    private static AcquireRequest Permit(string name) => new() { Kind = HoldingKind.Semaphore, Names = [name], Permits = 1, Limit = 1 };
+
+    /// <summary>Submits all acquires before the server sees any of them.</summary>
+    private static object[] Submit(MachineHost client, int count, AcquireRequest request, TimeSpan wait) =>
+        [.. Enumerable.Range(0, count).Select(_ => client.Submit(new AcquireOperation(request, wait)))];
+
+    private static void ReleaseAllInTurn(MachinesOnState cluster, List<(MachineHost Client, object Caller)> callers)
+    {
+        for (int round = 0; round < 500 && callers.Count > 0; round++)
+        {
+            cluster.Pass(TimeSpan.FromMilliseconds(100));
+            foreach ((MachineHost client, object caller) in callers.FindAll(one => one.Client.Completed.ContainsKey(one.Caller)))
+            {
+                callers.Remove((client, caller));
+                cluster.Submit(client, new ReleaseOperation(Assert.IsType<Completion.Acquired>(client.Completed[caller]).Holding));
+            }
+        }
+        Assert.Empty(callers);
+    }
+}

@@ -1,0 +1,155 @@
+using Coordinator.Client.Machine;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>
+/// Requests for several locks neither deadlock with code that keeps a lock order nor starve (rule 20).
+/// </summary>
+public sealed class LockOrderTests
+{
+    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(10);
+
+    private readonly MachinesOnState _cluster = new(FeatureLevels.Known);
+    private readonly MachineHost[] _clients;
+
+    public LockOrderTests() => _clients = [.. Enumerable.Range(0, 3).Select(_ => LocalQueueTests.Connect(_cluster))];
+
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(0, 3)]
+    [InlineData(1, 0)]
+    [InlineData(1, 3)]
+    public void A_waiter_that_is_blocked_by_a_holder_does_not_block_that_holder(int waiterClient, int seconds)
+    {
+        Holding a = Take(0, "a");
+        object both = Ask(waiterClient, "a", "b");
+        _cluster.Pass(TimeSpan.FromSeconds(seconds) + Step);
+
+        Holding b = Take(0, "b");
+
+        _cluster.Submit(_clients[0], new ReleaseOperation(a));
+        _cluster.Submit(_clients[0], new ReleaseOperation(b));
+        Assert.IsType<Completion.Acquired>(_clients[waiterClient].Completed[both]);
+    }
+
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(0, 1)]
+    [InlineData(1, 0)]
+    [InlineData(1, 1)]
+    [InlineData(1, 2)]
+    public void A_waiter_that_is_blocked_by_a_holder_through_a_third_task_lets_that_holder_pass(int middleClient, int waiterClient)
+    {
+        Take(0, "b");
+        Take(middleClient, "a");
+        Ask(middleClient, "b");
+        for (int i = 0; i < 10; i++)
+            Ask(waiterClient, "a", "c");
+        _cluster.Pass(TimeSpan.FromSeconds(3));
+
+        object last = Ask(0, "c");
+        _cluster.Pass(TimeSpan.FromSeconds(2));
+
+        Assert.IsType<Completion.Acquired>(_clients[0].Completed[last]);
+    }
+
+    [Theory]
+    [InlineData(0, 0, 3)]
+    [InlineData(1, 1, 3)]
+    [InlineData(1, 2, 3)]
+    [InlineData(0, 1, 3)]
+    [InlineData(0, 1, 300)]
+    [InlineData(1, 2, 300)]
+    public void A_request_for_two_locks_that_are_never_free_together_does_not_starve(int clientOfA, int clientOfB, int holdSteps)
+    {
+        List<Worker> workers = [];
+        for (int i = 0; i < 3; i++)
+            workers.Add(new Worker(_clients[clientOfA], () => [["a"]], () => holdSteps));
+        Run(workers, 1 + holdSteps / 2);
+        for (int i = 0; i < 3; i++)
+            workers.Add(new Worker(_clients[clientOfB], () => [["b"]], () => holdSteps));
+        Run(workers, 5);
+
+        object both = Ask(0, "a", "b");
+        Run(workers, 100 + 10 * holdSteps);
+
+        Assert.IsType<Completion.Acquired>(_clients[0].Completed[both]);
+    }
+
+    [Theory]
+    [InlineData(1, 1, 8)]
+    [InlineData(2, 3, 1)]
+    [InlineData(3, 3, 3)]
+    [InlineData(4, 2, 2)]
+    public void Tasks_that_keep_a_lock_order_and_tasks_that_acquire_all_at_once_all_make_progress(int seed, int clients, int tasks)
+    {
+        Random random = new(seed);
+        // The order is not the order of the names.
+        string[] order = ["c", "a", "d", "b"];
+        List<Worker> workers = [.. Enumerable.Range(0, clients * tasks).Select(i => new Worker(_clients[i % clients], Plan, () => random.Next(2), 30))];
+
+        int steps = 0;
+        for (; steps < 2_000 && workers.Exists(worker => !worker.IsDone); steps++)
+            Run(workers, 1);
+
+        Assert.True(workers.TrueForAll(worker => worker.IsDone), $"The tasks did not finish within {Step * steps}.");
+
+        string[][] Plan()
+        {
+            string[] names = [.. order.Where(_ => random.Next(2) == 0).DefaultIfEmpty("a")];
+            return random.Next(2) == 0 ? [names] : [.. names.Select(name => new[] { name })];
+        }
+    }
+
+    private Holding Take(int client, string name) => LocalQueueTests.Take(_cluster, _clients[client], new AcquireRequest { Names = [name] });
+
+    private object Ask(int client, params string[] names) =>
+        _cluster.Submit(_clients[client], new AcquireOperation(new AcquireRequest { Names = names }, Timeout.InfiniteTimeSpan));
+
+    private void Run(List<Worker> workers, int steps)
+    {
+        for (int i = 0; i < steps; i++)
+        {
+            workers.ForEach(worker => worker.Advance(_cluster));
+            _cluster.Pass(Step);
+            string[] held = [.. workers.SelectMany(worker => worker.Held).SelectMany(holding => holding.Request.Names)];
+            Assert.Equal(held.Distinct(), held);
+        }
+    }
+
+    /// <summary>
+    /// A task that repeatedly makes the acquires of a plan in order, holds the locks for a while and releases them.
+    /// </summary>
+    private sealed class Worker(MachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
+    {
+        private Queue<string[]> _acquires = new(plan());
+        private object? _caller;
+        private int _stepsLeft = holdSteps();
+        private int _roundsLeft = rounds;
+
+        public List<Holding> Held { get; } = [];
+
+        public bool IsDone => _roundsLeft == 0;
+
+        public void Advance(MachinesOnState cluster)
+        {
+            if (IsDone || (_caller is not null && !client.Completed.ContainsKey(_caller)))
+                return;
+            if (_caller is not null)
+                Held.Add(Assert.IsType<Completion.Acquired>(client.Completed[_caller]).Holding);
+            _caller = null;
+            if (_acquires.TryDequeue(out string[]? names))
+            {
+                _caller = cluster.Submit(client, new AcquireOperation(new AcquireRequest { Names = names }, Timeout.InfiniteTimeSpan));
+            }
+            else if (_stepsLeft-- == 0)
+            {
+                Held.ForEach(holding => cluster.Submit(client, new ReleaseOperation(holding)));
+                Held.Clear();
+                (_acquires, _stepsLeft) = (new Queue<string[]>(plan()), holdSteps());
+                _roundsLeft--;
+            }
+        }
+    }
+}
