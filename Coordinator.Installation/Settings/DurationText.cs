@@ -35,6 +35,9 @@ internal static partial class DurationText
         return text == "0" ? TimeSpan.Zero
             : Clock().Match(text) is { Success: true } clock ? OfClock(clock)
             : WithUnits().Match(text) is { Success: true } parts ? OfParts(parts)
+            // Earlier releases accepted every clock format of .NET, such as 00:00:.5.
+            : text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan span)
+                && span >= TimeSpan.Zero && span <= Max ? span
             : null;
     }
 

@@ -21,6 +21,9 @@ public sealed class DurationTextTests
     [InlineData("10:30", "10:30:00")]
     [InlineData("1.12:00:00", "1.12:00:00")]
     [InlineData("1:12:00:00", "1.12:00:00")]
+    [InlineData("00:00:.5", "00:00:00.5")]
+    [InlineData("00:00:005", "00:00:05")]
+    [InlineData("-00:00:00", "00:00:00")]
     // .NET takes the first number of these for days.
     [InlineData("24:00:00", "1.00:00:00")]
     [InlineData("24:00", "1.00:00:00")]
@@ -32,6 +35,7 @@ public sealed class DurationTextTests
     [InlineData("5")]
     [InlineData("s")]
     [InlineData("-5s")]
+    [InlineData("-00:00:05")]
     [InlineData("1x")]
     [InlineData("1e300h")]
     [InlineData("99999999999999999999d")]
