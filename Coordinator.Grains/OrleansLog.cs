@@ -90,6 +90,11 @@ internal static partial class OrleansLog
         "Silo {Silo} runs cluster {Other}, and this one cluster {Own}: both grant the same locks. Correct the connection string of the one that is wrong, and start it again")]
     public static partial void OtherClusterRuns(ILogger log, string silo, Guid other, Guid own);
 
+    [LoggerMessage(3128, LogLevel.Warning,
+        "The Orleans membership table has lost changes, probably in a database restore or failover (stored version {Stored}, known version {Known}). "
+        + "Silos that are missing from the table must start again to rejoin the cluster")]
+    public static partial void MembershipRolledBack(ILogger log, int stored, long known);
+
     [LoggerMessage(3125, LogLevel.Debug, "Another silo does not tell which forwarded requests are open there: {Why}")]
     public static partial void ForwardedNotChecked(ILogger log, string why);
 }

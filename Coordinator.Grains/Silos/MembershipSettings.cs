@@ -74,11 +74,18 @@ public static class MembershipSettings
         if (services.LastOrDefault(one => one.ServiceType == typeof(IMembershipTable)) is not { } known)
             return;
         services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
-        services.AddSingleton<IMembershipTable>(provider => new ObservedMembershipTable(
-            (IMembershipTable)(known.ImplementationInstance ?? known.ImplementationFactory?.Invoke(provider)
-                ?? ActivatorUtilities.CreateInstance(provider, known.ImplementationType!)),
-            provider.GetRequiredService<SiloSigns>(), provider.GetRequiredService<ILocalSiloDetails>(),
-            provider.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.NumVotesForDeathDeclaration));
+        services.AddSingleton<IMembershipTable>(provider =>
+        {
+            var table = (IMembershipTable)(known.ImplementationInstance ?? known.ImplementationFactory?.Invoke(provider)
+                ?? ActivatorUtilities.CreateInstance(provider, known.ImplementationType!));
+            ILocalSiloDetails own = provider.GetRequiredService<ILocalSiloDetails>();
+            // The membership service depends on this table, so it is resolved at the first read.
+            Lazy<IClusterMembershipService> membership = new(provider.GetRequiredService<IClusterMembershipService>);
+            MembershipRollback rollback = new(table, own, () => membership.Value.CurrentSnapshot, provider.GetRequiredService<ILogger<MembershipRollback>>());
+            return new ObservedMembershipTable(
+                table, rollback, provider.GetRequiredService<SiloSigns>(), own,
+                provider.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.NumVotesForDeathDeclaration);
+        });
     }
 
     internal static void WarnOfOthers(IServiceProvider services, ILogger log)

@@ -8,7 +8,7 @@ namespace Coordinator.Grains.Orleans;
 /// other silo would store, but for the process that follows the host's name, and votes beyond those that a death needs.
 /// </summary>
 /// <param name="votesForDeath">How many votes declare a silo dead.</param>
-internal sealed class ObservedMembershipTable(IMembershipTable table, SiloSigns signs, ILocalSiloDetails own, int votesForDeath)
+internal sealed class ObservedMembershipTable(IMembershipTable table, MembershipRollback rollback, SiloSigns signs, ILocalSiloDetails own, int votesForDeath)
     : IMembershipTable
 {
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
@@ -24,7 +24,7 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, SiloSigns 
         Tell(await table.ReadRowAsync(key, cancellationToken), isWhole: false);
 
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken) =>
-        Tell(await table.ReadAllAsync(cancellationToken), isWhole: true);
+        Tell(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
 
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
         table.InsertRowAsync(SiloSigns.Mark(entry), tableVersion, cancellationToken);

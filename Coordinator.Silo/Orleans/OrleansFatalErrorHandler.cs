@@ -23,8 +23,8 @@ internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFat
         _told.TrySetException(isDead
             ? new StartupException(
                 ExitCode.DeclaredDead,
-                "The other silos have declared this one dead, as they do with one that has not answered for some seconds. Its peers "
-                + "are theirs now. Start it again: it comes back as a new one.")
+                "The cluster has declared this server dead: the server did not respond for several seconds, or a database restore removed its "
+                + "membership (event 3128). Other servers take over its peers. Start the server again to rejoin the cluster.")
             : new StartupException(ExitCode.Failed, $"Orleans cannot go on: {context} {exception}", exception));
     }
 }

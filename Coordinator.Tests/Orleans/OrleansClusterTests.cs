@@ -213,7 +213,7 @@ public class OrleansCluster : IAsyncLifetime
             while (IsUp(silo))
                 Assert.NotEqual(HttpStatusCode.OK, await Silo(silo).GetStatusAsync("/health/ready"));
             Assert.Equal((int)ExitCode.DeclaredDead, await Silo(silo).ExitAsync());
-            await Silo(silo).WroteAsync("The other silos have declared this one dead");
+            await Silo(silo).WroteAsync("The cluster has declared this server dead");
         }));
         foreach (int silo in silos)
             Start(silo);
