@@ -51,6 +51,14 @@ public static partial class OrleansTables
         return ConnectionSettings.Source(builder.ConnectionString, application);
     }
 
+    /// <summary>A data source for occasional queries, which keeps no connection open. The caller disposes it.</summary>
+    /// <inheritdoc cref="Source" path="/param"/>
+    internal static NpgsqlDataSource UnpooledSource(string connectionString, NpgsqlDataSource? application)
+    {
+        NpgsqlConnectionStringBuilder builder = new(ConnectionString(connectionString)) { Pooling = false, Multiplexing = false };
+        return ConnectionSettings.Source(builder.ConnectionString, application);
+    }
+
     /// <summary>The silo's, for all of Orleans' providers.</summary>
     internal static NpgsqlDataSource SourceOf(IServiceProvider services) =>
         services.GetRequiredKeyedService<NpgsqlDataSource>(OrleansGroups.ProviderName);

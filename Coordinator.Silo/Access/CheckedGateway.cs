@@ -14,15 +14,14 @@ namespace Coordinator.Silo.Access;
 /// answered with an error code. The only exception is the cancellation of a caller that has left.
 /// </summary>
 /// <param name="gateways">One for each group, in the order of the groups' numbers.</param>
+/// <param name="options">Required, so that no client can bypass the secret keys or the checked prefixes.</param>
 /// <param name="quota">Null: callers may ask as much as they like.</param>
-/// <param name="secrets">Null: values are kept as they are.</param>
 /// <param name="watches">Null: callers may watch as much as they like.</param>
 internal sealed class CheckedGateway(
-    IReadOnlyList<GroupGateway> gateways, ILogger logger, AccessRefusals? refusals = null, RequestQuota? quota = null,
-    SecretValues? secrets = null, WatchQuota? watches = null)
+    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRefusals? refusals = null, RequestQuota? quota = null,
+    WatchQuota? watches = null)
 {
-    /// <summary>Settings that are changed only if the instances that run with them have nothing against it.</summary>
-    public IReadOnlyList<string> CheckedPrefixes { get; init; } = [];
+    private readonly SecretValues _secrets = SecretValues.Of(options, gateways);
 
     /// <summary>The number of groups.</summary>
     public int Groups => gateways.Count;
@@ -30,10 +29,10 @@ internal sealed class CheckedGateway(
     public IReadOnlyList<GroupGateway> Gateways => gateways;
 
     /// <summary>Whether its value is shown only to whoever asks for that very key.</summary>
-    public bool IsSecret(string key) => secrets?.IsSecret(key) ?? false;
+    public bool IsSecret(string key) => _secrets.IsSecret(key);
 
     /// <inheritdoc cref="IsSecret(string)"/>
-    public bool IsSecret(ConfigEntry entry) => secrets?.IsSecret(entry) ?? false;
+    public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
 
     /// <summary>How many the identity has open at this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
@@ -63,24 +62,24 @@ internal sealed class CheckedGateway(
     private Task<CommandAnswer> ExecuteCheckedAsync(
         int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned) =>
         AskAsync(
-            (CommandRules.CheckFromClient(command) ?? secrets?.Check(command)
+            (CommandRules.CheckFromClient(command) ?? _secrets.Check(command)
                 ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null)) is { } refusal
                 ? new GroupRoute(0, refusal)
                 : GroupRules.Route(command, requestedGroup, Groups),
             async group =>
             {
-                if (CheckedPrefixes.Count > 0
-                    && await CheckedSettings.FindRefusalAsync(this, group, CheckedPrefixes, command, caller, abandoned) is { } objection)
+                if (options.CheckedPrefixes.Count > 0
+                    && await CheckedSettings.FindRefusalAsync(this, group, options.CheckedPrefixes, command, caller, abandoned) is { } objection)
                 {
                     return objection;
                 }
-                CommandAnswer answer = await group.ExecuteAsync(secrets?.Protect(command) ?? command, abandoned);
+                CommandAnswer answer = await group.ExecuteAsync(_secrets.Protect(command), abandoned);
                 refusals?.Note(caller, command.OperationCase, answer.Result.Error);
                 if (answer.Result.Quota is { } quota)
                     RequestMetrics.RefusedByQuota(QuotaJson.NameOf(quota.Kind));
                 if (answer.Result.Error == ErrorCode.PermissionDenied)
                     return new CommandAnswer(answer) { Message = DenialText.Of(caller, command) };
-                return secrets?.Reveal(answer) ?? answer;
+                return _secrets.Reveal(answer);
             },
             (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
             e =>
@@ -105,7 +104,7 @@ internal sealed class CheckedGateway(
                 refusals?.Note(caller, query.QueryCase, answer.Error);
             if (answer.Error == ErrorCode.PermissionDenied)
                 return new QueryAnswer(answer) { Message = DenialText.Of(caller, query) };
-            return secrets?.Reveal(answer, showsSecrets) ?? answer;
+            return _secrets.Reveal(answer, showsSecrets);
         },
         (code, message) => new QueryAnswer { Error = code, Message = message },
         e =>
@@ -210,7 +209,7 @@ internal sealed class CheckedGateway(
         Task<WatchPage?> NextPageAsync() => AskForPageAsync(async group =>
         {
             pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
-            return !await pages.MoveNextAsync() ? null : secrets is null ? pages.Current : secrets.Reveal(pages.Current);
+            return !await pages.MoveNextAsync() ? null : _secrets.Reveal(pages.Current);
         });
 
         Task<WatchPage?> AskForPageAsync(Func<GroupGateway, Task<WatchPage?>> ask) => AskAsync(

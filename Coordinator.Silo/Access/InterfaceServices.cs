@@ -1,3 +1,4 @@
+using Coordinator.Grains;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
 
@@ -23,11 +24,10 @@ internal static class InterfaceServices
     public static AccessRefusals RefusalsOf(IApplicationBuilder app) =>
         app.ApplicationServices.GetRequiredService<AccessRefusals>();
 
-    public static RequestQuota QuotaOf(IApplicationBuilder app) =>
-        app.ApplicationServices.GetRequiredService<RequestQuota>();
-
-    public static WatchQuota WatchQuotaOf(IApplicationBuilder app) =>
-        app.ApplicationServices.GetRequiredService<WatchQuota>();
+    /// <summary>The gateway for remote clients, to which the quotas apply.</summary>
+    public static CheckedGateway GatewayOf(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways) => new(
+        gateways, OptionsOf(app), LoggerOf(app), RefusalsOf(app), app.ApplicationServices.GetRequiredService<RequestQuota>(),
+        app.ApplicationServices.GetRequiredService<WatchQuota>());
 
     public static LastingRequests LastingRequestsOf(HttpContext context) =>
         context.RequestServices.GetRequiredService<LastingRequests>();

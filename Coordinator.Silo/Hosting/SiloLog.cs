@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>Every message that the silo's process logs, with its stable event id (1000–1099, without those of the private PostgreSQL).</summary>
@@ -109,6 +111,14 @@ internal static partial class SiloLog
         "The data folder {Folder} is a copy of {Original}. If a silo runs there still, both give out the same locks and tokens: stop one of them. What it has "
         + "granted since the copy was made is not known here")]
     public static partial void FolderCopied(this ILogger logger, string folder, string original);
+
+    [LoggerMessage(1063, LogLevel.Information, "The servers of this cluster encrypt and authenticate their connections with automatic keys")]
+    public static partial void UsingAutomaticKeys(this ILogger logger);
+
+    [LoggerMessage(1064, LogLevel.Warning,
+        "Rejected an Orleans client at {Address}: only clients on this machine are allowed. To allow other machines, set Coordinator:Orleans:Tls "
+        + "to Require on all servers, or set Coordinator:AllowInsecure to true if the network is trusted")]
+    public static partial void OrleansClientRejected(this ILogger logger, EndPoint? address);
 
     [LoggerMessage(1050, LogLevel.Information, "Backup {Folder} is made and verified: {Groups} groups, {Bytes} bytes")]
     public static partial void BackupMade(this ILogger logger, string folder, int groups, long bytes);

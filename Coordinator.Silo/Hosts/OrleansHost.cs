@@ -31,6 +31,7 @@ internal sealed class OrleansHost : SiloHost
     private readonly OrleansGroups _groups;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
+    private InstanceKeys? _keys;
     private volatile bool _hasStarted;
     private volatile bool _isStopping;
 
@@ -73,16 +74,38 @@ internal sealed class OrleansHost : SiloHost
         string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore,
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
+        InstanceKeys? keys;
         try
         {
             // The silo needs its tables before it looks for the others; and a database that cannot be used is found out here.
             await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, options.Orleans!.DataSource);
             await OrleansTables.InstallAsync(tables, cancellationToken, loggers.CreateLogger("Coordinator"));
+            keys = await AutomaticKeys.OpenAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
         }
         catch (Exception e) when (ToStartupException(e, connectionString) is { } explained)
         {
             throw explained;
         }
+        try
+        {
+            CoordinatorOptions secured = keys is null ? options : AutomaticKeys.Apply(keys, options, loggers.CreateLogger("Coordinator"));
+            OrleansHost host = await StartSiloAsync(connectionString, secured, certificate, url, restore, loggers, cancellationToken);
+            (host._keys, keys) = (keys, null);
+            serve(host);
+            host._following = host.FollowFoundingAsync(serve, connectionString);
+            return host;
+        }
+        finally
+        {
+            if (keys is not null)
+                await keys.DisposeAsync();
+        }
+    }
+
+    private static async Task<OrleansHost> StartSiloAsync(
+        string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore, ILoggerFactory loggers,
+        CancellationToken cancellationToken)
+    {
         OrleansOptions orleans = options.Orleans!;
         IPAddress address = orleans.Address ?? AdvertisedAddress.Of(options.Listen.Address);
         SiloPorts ports = await SiloPorts.ChooseAsync(
@@ -94,7 +117,8 @@ internal sealed class OrleansHost : SiloHost
                 Build(connectionString, options, certificate, address, ports, url, restore, loggers), orleans);
             try
             {
-                await (await Task.WhenAny(host._host.StartAsync(cancellationToken), host.Failed));
+                await host.JoinAsync(cancellationToken);
+                return host;
             }
             catch (Exception e)
             {
@@ -108,10 +132,6 @@ internal sealed class OrleansHost : SiloHost
                 ports.EndTurn();
                 throw NotStarted(e, connectionString, $"{address}:{ports.Silo}, gateway port {ports.Gateway}");
             }
-            host._hasStarted = true;
-            serve(host);
-            host._following = host.FollowFoundingAsync(serve, connectionString);
-            return host;
         }
     }
 
@@ -135,9 +155,7 @@ internal sealed class OrleansHost : SiloHost
         _isStopping = true;
         try
         {
-            // A host whose start failed has stopped its parts itself, and can't be stopped again.
-            if (_hasStarted)
-                await _host.StopAsync();
+            await (_hasStarted ? _host.StopAsync() : FailedSiloStart.StopAsync(_host.Services.GetRequiredService<global::Orleans.Runtime.Silo>()));
         }
         finally
         {
@@ -148,11 +166,32 @@ internal sealed class OrleansHost : SiloHost
                 await host.DisposeAsync();
             else
                 _host.Dispose();
+            if (_keys is not null)
+                await _keys.DisposeAsync();
         }
     }
 
+    /// <summary>Always waits for the start to end, so that no stage runs after the host was stopped.</summary>
+    private async Task JoinAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task starting = _host.StartAsync(abandoned.Token);
+        Task first = await Task.WhenAny(starting, Failed);
+        if (first != starting)
+        {
+            await abandoned.CancelAsync();
+            // The fatal error is the cause, and it is thrown below.
+            await starting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        _hasStarted = starting.IsCompletedSuccessfully;
+        await first;
+    }
+
     private static StartupException NotStarted(Exception e, string connectionString, string place) =>
-        Faults(e).Select(fault => ToStartupException(fault, connectionString)).FirstOrDefault(explained => explained is not null)
+        Faults(e)
+            // A port that cannot be opened is not a database failure.
+            .Where(fault => fault is not SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse or SocketError.AddressNotAvailable })
+            .Select(fault => ToStartupException(fault, connectionString)).FirstOrDefault(explained => explained is not null)
         ?? new StartupException(
             ExitCode.AddressUnavailable,
             $"The silo cannot be started at {place}: {e.Message} "

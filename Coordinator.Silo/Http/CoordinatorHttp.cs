@@ -122,11 +122,7 @@ public static class CoordinatorHttp
         HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
         ILogger logger = InterfaceServices.LoggerOf(app);
         AccessRefusals refusals = InterfaceServices.RefusalsOf(app);
-        CheckedGateway checkedGateway = new(gateways, logger, refusals, InterfaceServices.QuotaOf(app), SecretValues.Of(options, gateways),
-            InterfaceServices.WatchQuotaOf(app))
-        {
-            CheckedPrefixes = options.CheckedPrefixes,
-        };
+        CheckedGateway checkedGateway = InterfaceServices.GatewayOf(app, gateways);
         EventStreams streams = new(checkedGateway, options, InterfaceServices.TimeOf(app), logger, InterfaceServices.StoppingOf(app));
         SnapshotSender snapshots = new(options, InterfaceServices.TimeOf(app), logger);
         HttpRouter router = new(checkedGateway, options, streams, snapshots, refusals);

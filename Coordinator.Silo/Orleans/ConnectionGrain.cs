@@ -117,8 +117,7 @@ internal sealed class ConnectionGrain(
                 SiloId = id,
                 ProtocolVersion = Limits.ProtocolVersion,
             };
-            CheckedGateway gateway = new(groups.Gateways, logger, secrets: SecretValues.Of(options.Value, groups.Gateways)) { CheckedPrefixes = options.Value.CheckedPrefixes };
-            WireSettings settings = new(gateway, welcome, options.Value, _time, logger);
+            WireSettings settings = new(new CheckedGateway(groups.Gateways, options.Value, logger), welcome, options.Value, _time, logger);
             using WireConnection connection = new(_socket, settings, id, Caller.Orleans);
             await connection.RunAsync(_stopping.Token);
         }

@@ -30,13 +30,7 @@ public static class CoordinatorWire
         Welcome told = welcome.Clone();
         told.Groups = gateways.Count;
         told.ProtocolVersion = Limits.ProtocolVersion;
-        CheckedGateway checkedGateway = new(
-            gateways, logger, InterfaceServices.RefusalsOf(app), InterfaceServices.QuotaOf(app), SecretValues.Of(options, gateways),
-            InterfaceServices.WatchQuotaOf(app))
-        {
-            CheckedPrefixes = options.CheckedPrefixes,
-        };
-        WireSettings settings = new(checkedGateway, told, options, InterfaceServices.TimeOf(app), logger);
+        WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), told, options, InterfaceServices.TimeOf(app), logger);
         CancellationToken stopping = InterfaceServices.StoppingOf(app);
         // Dead connections are found by pings, within the interval and the timeout.
         app.UseWebSockets(new WebSocketOptions

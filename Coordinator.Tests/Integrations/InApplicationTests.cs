@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
+using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
@@ -60,9 +61,8 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task Only_who_is_listed_in_the_database_is_let_in()
     {
-        InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
-        await using InstanceKeys one = await InstanceKeys.OpenAsync(database, TimeProvider.System, CancellationToken.None);
-        await using InstanceKeys other = await InstanceKeys.OpenAsync(database, TimeProvider.System, CancellationToken.None);
+        await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         Assert.True(one.IsListed(other.Own));
         await ExecuteAsync("DELETE FROM coordinator_orleans.instance_key");
         Assert.False(other.IsListed(one.Own));
@@ -71,9 +71,8 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task Whoever_answers_is_an_instance_if_the_database_lists_it_and_a_fault_of_the_database_is_not_an_answer()
     {
-        InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
-        await using InstanceKeys one = await InstanceKeys.OpenAsync(database, TimeProvider.System, CancellationToken.None);
-        await using InstanceKeys other = await InstanceKeys.OpenAsync(database, TimeProvider.System, CancellationToken.None);
+        await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         using TcpListener listener = new(IPAddress.Loopback, 0);
         listener.Start();
         IPEndPoint place = (IPEndPoint)listener.LocalEndpoint;

@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
@@ -42,6 +43,23 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
 
         await using var read = new NpgsqlCommand("SELECT array_agg(QueryKey) FROM coordinator_orleans.OrleansQuery", connection);
         Assert.Equal(Published.Order(StringComparer.Ordinal), ((string[])(await read.ExecuteScalarAsync())!).Order(StringComparer.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(false, true, true)]
+    [InlineData(false, false, false)]
+    [InlineData(true, true, false)]
+    public async Task The_first_server_of_a_new_cluster_decides_on_automatic_keys(bool clusterExists, bool wanted, bool expected)
+    {
+        string database = await server.CreateDatabaseAsync();
+        await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(database), application: null);
+        await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
+        if (clusterExists)
+            await ExecuteAsync(connection, "INSERT INTO membership VALUES ('coordinator', 2)");
+
+        Assert.Equal(expected, await AutomaticKeys.DecideAsync(tables, wanted, CancellationToken.None));
+        Assert.Equal(expected, await AutomaticKeys.DecideAsync(tables, !wanted, CancellationToken.None));
     }
 
     [Fact]

@@ -84,7 +84,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             connect(options, builder.Configuration, null);
             configure?.Invoke(options);
             return HasDatabase(options) ? options : throw new InvalidOperationException(noDatabase);
-        });
+        }, builder.Services);
         settings.Service.AddTo(builder.Configuration);
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton<KnownOutage>();

@@ -95,11 +95,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     }
 
     /// <summary>The tables of the instances' cluster, for a few looks: no connection is kept.</summary>
-    public NpgsqlDataSource OpenTables()
-    {
-        NpgsqlConnectionStringBuilder tables = new(OrleansTables.ConnectionString(ConnectionString)) { Pooling = false, Multiplexing = false };
-        return ConnectionSettings.Source(tables.ConnectionString, DataSource);
-    }
+    public NpgsqlDataSource OpenTables() => OrleansTables.UnpooledSource(ConnectionString, DataSource);
 
     /// <summary>The same for what instances say to each other there. What is lost with the server was lost on the way, so no commit waits for its disk.</summary>
     public NpgsqlDataSource OpenMessages()

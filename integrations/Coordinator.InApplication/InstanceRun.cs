@@ -6,6 +6,8 @@ using Coordinator.Grains.Storage;
 using Coordinator.Installation;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -23,8 +25,8 @@ internal sealed record RunningHost(SiloHost Host, Task<Guid> Founded, Cancellati
 /// <param name="isForDevelopment">Developers drop their databases and make them again.</param>
 /// <param name="serve">Lets the application use a host until that can't go on, or is to end.</param>
 internal sealed class InstanceRun(
-    InstanceOptions options, InstanceDatabase database, bool isForDevelopment, ILoggerFactory loggers, Func<RunningHost, CancellationTokenSource, Task> serve,
-    CancellationToken stopping)
+    InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, bool isForDevelopment, ILoggerFactory loggers,
+    Func<RunningHost, CancellationTokenSource, Task> serve, CancellationToken stopping)
 {
     /// <summary>After a fault of the database.</summary>
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(2);
@@ -68,12 +70,12 @@ internal sealed class InstanceRun(
     {
         try
         {
-            return await InstanceKeys.OpenAsync(database, TimeProvider.System, stopping);
+            return await InstanceKeys.OpenAsync(database.ConnectionString, database.DataSource, TimeProvider.System, stopping);
         }
         catch (Exception e) when (InstanceDatabase.IsMissing(e))
         {
             await database.CreateAsync(stopping);
-            return await InstanceKeys.OpenAsync(database, TimeProvider.System, stopping);
+            return await InstanceKeys.OpenAsync(database.ConnectionString, database.DataSource, TimeProvider.System, stopping);
         }
         catch (Exception e) when (database.Explain(e) is var explained && explained != e)
         {
@@ -212,7 +214,13 @@ internal sealed class InstanceRun(
             ["Coordinator:Peers"] = "1",
             ["Coordinator:TrustStorage"] = options.TrustStorage || isForDevelopment ? "true" : "false",
         };
-        return OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(settings).Build());
+        return OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(settings).Build()) with
+        {
+            // The silo reports its key. An instance without the key then rejects secrets instead of storing plaintext.
+            SecretKeys = interfaces.SecretKeys,
+            SecretPrefixes = interfaces.SecretPrefixes,
+            CheckedPrefixes = interfaces.CheckedPrefixes,
+        };
     }
 
     /// <summary>One for each database, since what is remembered in it is of that.</summary>

@@ -1,7 +1,10 @@
 using System.Net.WebSockets;
 using Coordinator.Configuration.Provider;
 using Coordinator.Replica.State;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
 
 namespace Coordinator.InApplication;
 
@@ -9,18 +12,34 @@ namespace Coordinator.InApplication;
 /// Where the application's own configuration reads its settings: from the database before the host is built, from the instance when that runs.
 /// </summary>
 /// <param name="read">The options, as far as they are known without the application's services.</param>
-internal sealed class InstanceSettings(Func<InstanceOptions> read)
+/// <param name="services">The application's services, before they are built.</param>
+internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services)
 {
     private readonly TaskCompletionSource<InstanceSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile HttpInterfaceOptions _interfaces = new();
 
-    public OwnService Service => new("the application's database", () => read(), OpenStoredAsync, OpenAsync, _running.Task);
+    public OwnService Service => new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task);
 
     public void Follow(InstanceSilo silo) => _running.TrySetResult(silo);
+
+    /// <summary>
+    /// Checks the options and finds the keys that decrypt stored secrets. No services exist yet, so only the Configure
+    /// calls that were made so far and need no services are applied.
+    /// </summary>
+    private void Prepare()
+    {
+        read();
+        _interfaces = new OptionsFactory<HttpInterfaceOptions>(
+            Instances<IConfigureOptions<HttpInterfaceOptions>>(), Instances<IPostConfigureOptions<HttpInterfaceOptions>>()).Create(Options.DefaultName);
+    }
+
+    private IEnumerable<T> Instances<T>() =>
+        services.Where(service => service.ServiceType == typeof(T)).Select(service => service.ImplementationInstance).OfType<T>();
 
     private async Task<WebSocket> OpenStoredAsync(CancellationToken cancellationToken)
     {
         CoordinationState state = await StoredState.ReadAsync(InstanceDatabase.Of(read()), cancellationToken);
-        return OwnConnection.Open([new StoredSilo(state)], state.Membership.ClusterId, NullLogger.Instance, CancellationToken.None);
+        return OwnConnection.Open([new StoredSilo(state)], _interfaces, state.Membership.ClusterId, NullLogger.Instance, CancellationToken.None);
     }
 
     private async Task<WebSocket> OpenAsync(CancellationToken cancellationToken) =>

@@ -5,6 +5,7 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Installation;
 using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -19,8 +20,8 @@ namespace Coordinator.InApplication;
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "Its source has no timer, and no wait handle is used.")]
 internal sealed class InstanceSilo(
-    IOptions<InstanceOptions> options, InstanceSettings settings, IHostEnvironment environment, IServiceProvider services, KnownOutage outage,
-    ILoggerFactory loggers)
+    IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InstanceSettings settings, IHostEnvironment environment,
+    IServiceProvider services, KnownOutage outage, ILoggerFactory loggers)
     : IHostedLifecycleService, IDisposable
 {
     private static readonly TimeSpan StartMax = TimeSpan.FromSeconds(15);
@@ -52,7 +53,7 @@ internal sealed class InstanceSilo(
     public async Task<WebSocket> OpenSocketAsync(CancellationToken cancellationToken)
     {
         (SiloHost host, Task<Guid> founded, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
-        return OwnConnection.Open(host.Groups, await founded.WaitAsync(cancellationToken), _log, ending);
+        return OwnConnection.Open(host.Groups, interfaces.Value, await founded.WaitAsync(cancellationToken), _log, ending);
     }
 
     /// <summary>
@@ -147,7 +148,7 @@ internal sealed class InstanceSilo(
             bool isRefused = false;
             try
             {
-                run ??= new InstanceRun(options.Value, Database, environment.IsDevelopment(), loggers, ServeAsync, _stopping.Token);
+                run ??= new InstanceRun(options.Value, interfaces.Value, Database, environment.IsDevelopment(), loggers, ServeAsync, _stopping.Token);
                 await run.RunAsync();
                 // The instances change to the other way to talk to each other, all at once.
                 pause = PauseMin;

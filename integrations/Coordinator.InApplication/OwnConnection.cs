@@ -16,29 +16,30 @@ namespace Coordinator.InApplication;
 internal static class OwnConnection
 {
     /// <param name="gateways">One for each group, in the order of their numbers.</param>
+    /// <param name="options">The secret keys and checked prefixes. The limits apply to remote clients only.</param>
     /// <param name="stopping">Cancelled when the silo stops: the client hears of it.</param>
     /// <returns>The client's end.</returns>
-    public static WebSocket Open(IReadOnlyList<GroupGateway> gateways, Guid clusterId, ILogger log, CancellationToken stopping)
+    public static WebSocket Open(IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {
         GrainCallWebSocket socket = new();
         // Without the context of the call that happened to need a connection.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _ = Task.Run(() => ServeAsync(socket, gateways, clusterId, log, stopping), CancellationToken.None);
+        _ = Task.Run(() => ServeAsync(socket, new CheckedGateway(gateways, options, log), clusterId, log, stopping), CancellationToken.None);
         return new OwnSocket(socket);
     }
 
     private static async Task ServeAsync(
-        GrainCallWebSocket socket, IReadOnlyList<GroupGateway> gateways, Guid clusterId, ILogger log, CancellationToken stopping)
+        GrainCallWebSocket socket, CheckedGateway gateway, Guid clusterId, ILogger log, CancellationToken stopping)
     {
         string id = Guid.NewGuid().ToString();
         Welcome welcome = new()
         {
             ClusterId = clusterId.ToString(),
-            Groups = gateways.Count,
+            Groups = gateway.Groups,
             SiloId = id,
             ProtocolVersion = Limits.ProtocolVersion,
         };
-        WireSettings settings = new(new CheckedGateway(gateways, log), welcome, new HttpInterfaceOptions(), TimeProvider.System, log);
+        WireSettings settings = new(gateway, welcome, new HttpInterfaceOptions(), TimeProvider.System, log);
         try
         {
             using WireConnection connection = new(socket, settings, id, Caller.Orleans);

@@ -89,10 +89,10 @@ internal sealed record CoordinatorOptions : StorageOptions
     public IReadOnlyList<string> Unused { get; init; } = [];
 
     /// <summary>
-    /// Why other machines have everything here though nobody has allowed it; null: they haven't. A cluster that exists goes on so, and
-    /// no new one is founded.
+    /// The warning to log if the Orleans ports are open to other machines without <see cref="AllowInsecure"/>, or null
+    /// if they are not. A new cluster uses <see cref="AutomaticKeys"/> instead.
     /// </summary>
-    public string? OpenDoor { get; init; }
+    public string? OpenPortWarning { get; init; }
 
     /// <summary>What whoever starts the silo ought to know.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];

@@ -6,18 +6,16 @@ using Coordinator.Silo.Hosts;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Refuses to found a cluster while some settings have no effect, since it keeps what it was founded with, or while other machines
-/// may do everything there. A cluster that exists goes on with a warning.
+/// Rejects the creation of a cluster while some settings have no effect, because a cluster keeps its initial settings.
+/// An existing cluster starts with a warning.
 /// </summary>
 internal static class FoundingCheck
 {
     /// <exception cref="StartupException">There is no cluster yet, and none is made with these settings.</exception>
     public static async Task CheckAsync(CoordinatorOptions options)
     {
-        if ((options.Unused.Count == 0 && options.OpenDoor is null) || await HasClusterAsync(options))
+        if (options.Unused.Count == 0 || await HasClusterAsync(options))
             return;
-        if (options.OpenDoor is { } open)
-            throw new StartupException(ExitCode.BadOptions, open);
         throw new StartupException(
             ExitCode.BadOptions,
             $"""

@@ -30,15 +30,14 @@ internal static class OptionsReader
         CoordinatorOptions options = Read(configuration, settings);
         LoggingSettings.Read(configuration, settings);
         CheckCombinations(options, settings);
-        string? openDoor = FindOpenDoor(options);
         settings.CheckForUnknownKeys();
         return settings.Problems.Count > 0
             ? throw new StartupException(ExitCode.BadOptions, string.Join('\n', settings.Problems))
             : options with
             {
                 Unused = [.. settings.Unused, .. UnusedSettings.Find((IConfigurationRoot)configuration, Names())],
-                OpenDoor = openDoor,
-                Notes = openDoor is null ? settings.Notes : [.. settings.Notes, openDoor],
+                OpenPortWarning = FindOpenPortWarning(options),
+                Notes = settings.Notes,
             };
     }
 
@@ -268,7 +267,7 @@ internal static class OptionsReader
     }
 
     /// <summary>Clients are served on loopback alone, and so without rights; but the Orleans ports are open to other machines.</summary>
-    private static string? FindOpenDoor(CoordinatorOptions options) =>
+    private static string? FindOpenPortWarning(CoordinatorOptions options) =>
         options is { Orleans: { } orleans, AllowInsecure: false, RequireAuthentication: false } && IPAddress.IsLoopback(options.Listen.Address)
             && IsOpenToNetwork(options, orleans)
             ? DescribeOpenPort(options, orleans) + HowToClosePort

@@ -80,7 +80,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     public async Task Over_the_wire_everybody_may_do_what_the_matrix_says()
     {
         List<string> wrong = [];
-        CheckedGateway gateway = new([_group], NullLogger.Instance);
+        CheckedGateway gateway = new([_group], new(), NullLogger.Instance);
         foreach ((string role, bool isOwn) in Cells())
         {
             Caller caller = new(IdentityOf(role));

@@ -16,7 +16,7 @@ public sealed class RequestQuotaTests
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(PerSecond);
-        CheckedGateway gateway = new([group], NullLogger.Instance, refusals: null, quota);
+        CheckedGateway gateway = new([group], new(), NullLogger.Instance, refusals: null, quota);
         Caller greedy = CallerOf("greedy"), modest = CallerOf("modest");
 
         List<QueryAnswer> answers = [];
@@ -49,7 +49,7 @@ public sealed class RequestQuotaTests
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(1);
-        CheckedGateway gateway = new([group], NullLogger.Instance, refusals: null, quota);
+        CheckedGateway gateway = new([group], new(), NullLogger.Instance, refusals: null, quota);
         Caller caller = CallerOf("greedy");
 
         for (int i = 0; i < 20; i++)

@@ -63,27 +63,13 @@ public sealed class OrleansOptionTests
     }
 
     [Fact]
-    public async Task No_cluster_is_founded_whose_Orleans_port_is_open_to_everybody_and_one_that_is_there_is_warned()
+    public async Task A_non_loopback_endpoint_with_the_default_listen_address_may_create_a_cluster()
     {
-        string folder = Directory.CreateTempSubdirectory("coordinator-").FullName;
-        try
-        {
-            (string, string)[] open = [("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "10.0.0.1")];
-            StartupException refused = await Assert.ThrowsAsync<StartupException>(() => FoundingCheck.CheckAsync(Read(open)));
-            Assert.Contains("10.0.0.1", refused.Message, StringComparison.Ordinal);
-            Assert.Contains("Coordinator:Orleans:Tls", refused.Message, StringComparison.Ordinal);
-            await FoundingCheck.CheckAsync(Read([.. open, ("Coordinator:AllowInsecure", "true")]));
-            await FoundingCheck.CheckAsync(Read(("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "127.0.0.1")));
-
-            Directory.CreateDirectory(Path.Combine(folder, "postgres", "cluster"));
-            File.WriteAllText(Path.Combine(folder, "postgres", "cluster", "PG_VERSION"), "17\n");
-            await FoundingCheck.CheckAsync(Read(open));
-        }
-        finally
-        {
-            Directory.Delete(folder, recursive: true);
-        }
-        Assert.Contains("10.0.0.1", Assert.Single(Read(("Coordinator:Orleans:Endpoint", "10.0.0.1")).Notes), StringComparison.Ordinal);
+        string folder = Path.Combine(Path.GetTempPath(), $"coordinator-{Guid.NewGuid():N}");
+        CoordinatorOptions options = Read(("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "10.0.0.1"));
+        await FoundingCheck.CheckAsync(options);
+        Assert.Contains("10.0.0.1", options.OpenPortWarning, StringComparison.Ordinal);
+        Assert.Null(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).OpenPortWarning);
         Assert.Contains("10.0.0.1", Assert.Single(
             Read(("Coordinator:Orleans:Endpoint", "10.0.0.1"), ("Coordinator:AllowInsecure", "true")).Notes), StringComparison.Ordinal);
         Assert.Empty(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).Notes);

@@ -14,7 +14,7 @@ using Orleans;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Silo.Orleans;
 
 /// <summary>
 /// Encrypts what instances say to each other, with nothing to set up: each makes a key pair at its start, and lists the hash of its
@@ -45,10 +45,12 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     internal X509Certificate2 Own => _own;
 
+    /// <param name="application">The source of the credentials, or null to use the connection string.</param>
     /// <exception cref="NpgsqlException">The database cannot be used now.</exception>
-    public static async Task<InstanceKeys> OpenAsync(InstanceDatabase application, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<InstanceKeys> OpenAsync(
+        string connectionString, NpgsqlDataSource? application, TimeProvider time, CancellationToken cancellationToken)
     {
-        NpgsqlDataSource database = application.OpenTables();
+        NpgsqlDataSource database = OrleansTables.UnpooledSource(connectionString, application);
         X509Certificate2 own = Make(time.GetUtcNow());
         try
         {

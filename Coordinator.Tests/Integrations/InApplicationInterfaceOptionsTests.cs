@@ -1,0 +1,90 @@
+using System.Security.Cryptography;
+using Coordinator.Client;
+using Coordinator.Configuration;
+using Coordinator.Contracts;
+using Coordinator.InApplication;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>The application's own client uses the secret keys and the checked prefixes.</summary>
+public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : InApplicationTest(server)
+{
+    private const string Key = "secrets/Shop/Password";
+
+    private readonly byte[] _secretKey = RandomNumberGenerator.GetBytes(32);
+
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task Secrets_are_stored_encrypted_and_read_as_plaintext(InstanceConnections connections)
+    {
+        HostApplicationBuilder builder = BuilderWithSecretKey();
+        builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
+        IHost instance = await StartAsync(builder);
+
+        await Of(instance).Configuration.PutAsync(Key, "swordfish");
+
+        QueryAnswer stored = await instance.Services.GetRequiredService<InstanceSilo>().Running!.Groups[0]
+            .QueryAsync(new Query { GetConfig = new GetConfig { Key = Key } }, CancellationToken.None);
+        Assert.True(SecretKey.IsEncrypted(Assert.Single(stored.Entries).Value.Span));
+        Assert.Equal("swordfish", (await Of(instance).Configuration.GetAsync(Key))?.GetString());
+        HostApplicationBuilder next = BuilderWithSecretKey();
+        next.Configuration.AddCoordinator("secrets/");
+        Assert.Equal("swordfish", next.Configuration["Shop:Password"]);
+    }
+
+    [Fact]
+    public async Task An_instance_without_the_key_does_not_store_a_secret_as_plaintext()
+    {
+        IHost withKey = await StartAsync(BuilderWithSecretKey());
+        HostApplicationBuilder builder = Builder();
+        // The client retries a rejected secret until its request times out.
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(1));
+        IHost withoutKey = await StartAsync(builder);
+        InstanceSilo silo = withoutKey.Services.GetRequiredService<InstanceSilo>();
+
+        using CancellationTokenSource timeout = new(Patience);
+        while (silo.Running?.FindOtherSecretKey([]) is null)
+            await Task.Delay(20, timeout.Token);
+
+        await Assert.ThrowsAnyAsync<CoordinatorException>(() => Of(withoutKey).Configuration.PutAsync(Key, "swordfish"));
+        Assert.Null(await Of(withKey).Configuration.GetAsync(Key));
+    }
+
+    [Fact]
+    public async Task A_change_below_a_checked_prefix_is_validated()
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<HttpInterfaceOptions>(options => options.CheckedPrefixes = ["app/"]);
+        builder.Configuration.AddCoordinator("app/");
+        builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items <= 10, "At most 10 items.");
+        CoordinatorConfiguration configuration = Of(await StartAsync(builder)).Configuration;
+        using CancellationTokenSource timeout = new(Patience);
+        while ((await configuration.FindInstancesAsync("app", cancellationToken: timeout.Token)).Count == 0)
+            await Task.Delay(20, timeout.Token);
+
+        CoordinatorException rejection;
+        // On a busy machine, the instance may miss the deadline of the check, or the client may repeat the request.
+        do
+        {
+            rejection = await Assert.ThrowsAnyAsync<CoordinatorException>(
+                () => configuration.PutAsync("app/Shop/Items", "11", cancellationToken: timeout.Token));
+        }
+        while (rejection is CoordinatorOutcomeUnknownException or { Code: ErrorCode.ReleaseNotChecked });
+
+        Assert.Contains("At most 10 items.", rejection.Message, StringComparison.Ordinal);
+        Assert.Null(await configuration.GetAsync("app/Shop/Items"));
+    }
+
+    private HostApplicationBuilder BuilderWithSecretKey()
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<HttpInterfaceOptions>(options => options.SecretKeys = [_secretKey]);
+        return builder;
+    }
+}
