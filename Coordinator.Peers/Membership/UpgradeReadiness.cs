@@ -11,13 +11,16 @@ internal readonly record struct SiloLevel(string Silo, int Level);
 /// </summary>
 internal static class UpgradeReadiness
 {
+    // Servers report their level since level 10. This value does not rise with later releases.
+    private const int UnreportedLevel = FeatureLevels.HoldsApart;
+
     /// <summary>What an operator may confirm of this group now.</summary>
     public static int PossibleLevel(GroupView group, IReadOnlyList<SiloLevel> silos) => Math.Max(
         group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
 
     /// <summary>Whether a silo that tells this of its program could run a peer of a group at that level.</summary>
     /// <param name="told">As <see cref="SiloLevel.Level"/>.</param>
-    public static bool Applies(int told, int level) => level <= (told == 0 ? FeatureLevels.KnownBefore : told);
+    public static bool Applies(int told, int level) => level <= (told == 0 ? UnreportedLevel : told);
 
     /// <param name="silos">The others that are reached.</param>
     /// <param name="groups">All but the one that is to be raised, whose leader decides.</param>

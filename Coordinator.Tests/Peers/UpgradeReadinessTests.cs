@@ -10,11 +10,11 @@ namespace Coordinator.Tests.Peers;
 /// <summary>What is confirmed is final: so it is refused for all groups or for none, and while any silo runs an earlier program.</summary>
 public sealed class UpgradeReadinessTests
 {
-    private const int Next = FeatureLevels.Known + 1;
+    private const int Next = 100;
     private static readonly SiloLevel[] Upgraded = [new("b", Next), new("c", Next)];
 
     [Theory]
-    [InlineData(FeatureLevels.Known, "Silo c supports feature level 10, not 11: upgrade it first.")]
+    [InlineData(10, "Silo c supports feature level 10, not 100: upgrade it first.")]
     [InlineData(0, "Silo c runs an earlier program: upgrade it first.")]
     public void A_silo_without_a_peer_is_asked_too(int level, string why)
     {
@@ -29,7 +29,7 @@ public sealed class UpgradeReadinessTests
     {
         Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: Next)]));
         Assert.Equal(
-            "Not all members of group 1 support feature level 11, and no group is raised alone.",
+            "Not all members of group 1 support feature level 100, and no group is raised alone.",
             UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: FeatureLevels.Known)]));
         Assert.Equal(
             "Peer 2 of group 1 (c) does not answer: nobody knows what its program supports.",
@@ -40,8 +40,8 @@ public sealed class UpgradeReadinessTests
     }
 
     [Theory]
-    [InlineData(0, FeatureLevels.KnownBefore, true)]
-    [InlineData(0, FeatureLevels.Known, false)]
+    [InlineData(0, 9, true)]
+    [InlineData(0, 10, false)]
     [InlineData(FeatureLevels.Known, FeatureLevels.Known, true)]
     [InlineData(FeatureLevels.Known, Next, false)]
     public void A_silo_is_given_only_peers_whose_level_its_program_applies(int told, int level, bool applies) =>

@@ -81,7 +81,7 @@ public sealed class JobClockTests
     [Fact]
     public void A_group_of_an_earlier_level_is_asked_for_no_run()
     {
-        var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: FeatureLevels.KnownBefore);
+        var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: FeatureLevels.Jobs - 1);
         peer.Elect(voter: 0);
         foreach ((Command command, string what) in new[]
             { (Claim(1, request: 1), "A lock for the run of a job"), (new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.Pause } }, "ChangeJob") })

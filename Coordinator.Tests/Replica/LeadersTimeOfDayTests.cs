@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Replica;
 public sealed class LeadersTimeOfDayTests
 {
     [Theory]
-    [InlineData(FeatureLevels.KnownBefore, 7)]
+    [InlineData(FeatureLevels.TimesOfDay - 1, 7)]
     [InlineData(FeatureLevels.TimesOfDay, 1_797_905_580_000)]
     public void An_entry_tells_it_from_its_level_on_whatever_its_sender_has_said(int level, long expected)
     {

@@ -19,7 +19,7 @@ public sealed class SharedRenewalTests
 
     [Theory]
     [InlineData(FeatureLevels.LeasesKeptAlive, 1)]
-    [InlineData(FeatureLevels.KnownBefore, Leases)]
+    [InlineData(FeatureLevels.LeasesKeptAlive - 1, Leases)]
     public void They_are_answered_as_one_alone_is_once_they_are_committed_and_their_leases_last_from_then_on(int level, int entries)
     {
         Begin(level);

@@ -74,7 +74,7 @@ public sealed class FeatureLevelTests
     [Fact]
     public void Before_its_level_a_field_is_not_there_though_the_rules_would_refuse_it()
     {
-        Group late = AtLevel(FeatureLevels.KnownBefore), early = AtLevel(FeatureLevels.KnownBefore);
+        Group late = AtLevel(FeatureLevels.Jobs - 1), early = AtLevel(FeatureLevels.Jobs - 1);
         foreach (Group group in (Group[])[late, early])
         {
             bool isLate = group == late;
@@ -93,7 +93,7 @@ public sealed class FeatureLevelTests
     {
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Jobs } } });
         Assert.Equal(FeatureLevels.Jobs, FeatureLevels.Required(put));
-        Group.IsRefused(AtLevel(FeatureLevels.KnownBefore).Apply(put), ErrorCode.InvalidRequest);
+        Group.IsRefused(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
         Assert.Equal(ErrorCode.Ok, AtLevel(FeatureLevels.Jobs).Apply(put).Result.Error);
         Assert.Equal(QuotaKind.Jobs, put.PutAccessPolicy.Policy.Quotas[0].Limits[0].Kind);
     }

@@ -36,7 +36,7 @@ public sealed class JobPropertyTests
     private void Run(int seed)
     {
         var random = new Random(seed);
-        int level = random.Next(4) == 0 ? FeatureLevels.KnownBefore : FeatureLevels.Known;
+        int level = random.Next(4) == 0 ? FeatureLevels.Jobs - 1 : FeatureLevels.Known;
         var group = new Group(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new(1), featureLevel: level));
         var model = new PlainJobs((name, token) => group.Lock(name)?.Holders.Any(holder => holder.Token == token) == true);
         List<long> sessions = [];

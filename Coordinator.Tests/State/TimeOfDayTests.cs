@@ -71,7 +71,7 @@ public sealed class TimeOfDayTests
     [Fact]
     public void Below_its_level_it_is_a_field_that_nobody_knows()
     {
-        Group late = AtLevel(FeatureLevels.KnownBefore), early = AtLevel(FeatureLevels.KnownBefore);
+        Group late = AtLevel(FeatureLevels.TimesOfDay - 1), early = AtLevel(FeatureLevels.TimesOfDay - 1);
         foreach ((Group group, long unixMs) in new[] { (late, Night), (early, 0L) })
         {
             long session = group.Create();
