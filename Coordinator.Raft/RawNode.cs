@@ -92,6 +92,10 @@ public sealed partial class RawNode
     public ProposalResult Propose(ReadOnlyMemory<byte> data, long stamp = 0) =>
         _core.Propose([new Proposal(data, stamp)]);
 
+    /// <summary>Appends all entries or none, within <see cref="RaftOptions.MaxUncommittedBytes"/>.</summary>
+    /// <exception cref="ArgumentException">The batch is empty.</exception>
+    public ProposalResult Propose(ReadOnlySpan<Proposal> proposals) => Propose(proposals, reserve: 0);
+
     /// <summary>Appends entries, all or none, in one message to each follower as far as the limits allow.</summary>
     /// <param name="reserve">For these the uncommitted tail may grow by so many bytes beyond its limit.</param>
     /// <exception cref="ArgumentException">There are none.</exception>

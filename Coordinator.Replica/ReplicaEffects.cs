@@ -20,7 +20,7 @@ public sealed class ReplicaEffects
     /// (rule 6). Null: not needed.</summary>
     public long? ReadEpoch { get; internal set; }
 
-    /// <summary>Chunks to write, unfenced; back through <see cref="ReplicaMachine.SnapshotWritten"/>.</summary>
+    /// <summary>Chunks to write, unfenced; back through <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.</summary>
     public SnapshotBytes? WriteSnapshot { get; internal set; }
 
     /// <summary>Activate again, conditionally (rule 4), retrying while the database is away; back through
@@ -94,9 +94,6 @@ public sealed class ReplicaEffects
         Halted = false;
     }
 }
-
-/// <param name="Id">Names the chunks together with the epoch.</param>
-public sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source);
 
 /// <param name="Epoch">The activation whose storage is in doubt.</param>
 /// <param name="AcknowledgedWriteSeq">A row below this went back in time.</param>

@@ -7,7 +7,7 @@ namespace Coordinator.Replica;
 
 /// <summary>
 /// One replica of one group: Raft, the coordination state, open requests, and the order of persisting and sending. A
-/// pure machine: a turn is <see cref="BeginTurn"/>, any number of events, <see cref="EndTurn"/>; what comes out is
+/// pure machine: a turn is <see cref="BeginTurn(long, long)"/>, any number of events, <see cref="EndTurn"/>; what comes out is
 /// <see cref="ReplicaEffects"/>. Invariant: nothing that names a term, a vote, or a log leaves before it is durable;
 /// nothing is answered before a quorum has it.
 /// </summary>
@@ -120,6 +120,12 @@ public sealed class ReplicaMachine
         get => _applier.Hook;
         set => _applier.Hook = value;
     }
+
+    /// <summary>
+    /// Begins a turn and keeps the last wall-clock time. A leader that never receives a wall-clock time records no
+    /// times of day and starts no scheduled jobs.
+    /// </summary>
+    public void BeginTurn(long nowUs) => BeginTurn(nowUs, _replica.UnixMs);
 
     /// <param name="nowUs">As at the creation.</param>
     /// <param name="unixMs">The silo's wall clock. It holds back the runs of jobs while this replica leads, and does nothing else.</param>
@@ -351,6 +357,10 @@ public sealed class ReplicaMachine
         if (asked == _replica.Stored.Epoch)
             _epochs.ReadFailed();
     }
+
+    /// <summary>Reports whether a snapshot's chunks are durable. This overload serializes the snapshot again to get its size.</summary>
+    public void SnapshotWritten(long epoch, long id, bool durable) =>
+        SnapshotWritten(epoch, id, durable && Service == ServiceState.Running ? _replica.Activation.Snapshots.CountBytesBeingWritten() : null);
 
     /// <summary>What became of writing a snapshot's chunks.</summary>
     /// <param name="bytes">Of all of them; null: they are not known to be durable.</param>

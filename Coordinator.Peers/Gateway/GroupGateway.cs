@@ -97,7 +97,7 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <summary>Joins the next gathered keep-alive entry; answered when that is applied.</summary>
-    public Task<KeepAliveAnswer> KeepAliveAsync(long sessionId, CancellationToken abandoned) =>
+    public virtual Task<KeepAliveAnswer> KeepAliveAsync(long sessionId, CancellationToken abandoned) =>
         KeepAliveAsync(new SessionKeepAlive { SessionId = sessionId }, abandoned);
 
     /// <inheritdoc cref="KeepAliveAsync(long, CancellationToken)"/>

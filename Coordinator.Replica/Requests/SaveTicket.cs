@@ -18,12 +18,24 @@ public readonly record struct SaveOutcome(ErrorCode Error, string Message, Saved
 public sealed record SavedState(
     Guid ClusterId, int Group, long Revision, long LogTimeUs, int FeatureLevel, Snapshot Snapshot)
 {
-    public long Index => Snapshot.Index;
+    /// <summary>Creates an instance from a serialized snapshot. The membership of <see cref="Snapshot"/> is empty.</summary>
+    public SavedState(Guid ClusterId, int Group, long Index, Term Term, long Revision, long LogTimeUs, int FeatureLevel, ReadOnlyMemory<byte> Bytes)
+        : this(ClusterId, Group, Revision, LogTimeUs, FeatureLevel, new Snapshot(Index, Term, new ConfState(), Bytes))
+    {
+    }
 
-    public Term Term => Snapshot.Term;
+    public long Index { get => Snapshot.Index; init => Snapshot = Snapshot with { Index = value }; }
+
+    public Term Term { get => Snapshot.Term; init => Snapshot = Snapshot with { Term = value }; }
 
     /// <summary>As <see cref="CoordinationState.WriteSnapshot"/> writes them.</summary>
-    public ReadOnlyMemory<byte> Bytes => Snapshot.Data;
+    public ReadOnlyMemory<byte> Bytes { get => Snapshot.Data; init => Snapshot = Snapshot with { Data = value }; }
+
+    public void Deconstruct(
+        out Guid ClusterId, out int Group, out long Index, out Term Term, out long Revision, out long LogTimeUs, out int FeatureLevel,
+        out ReadOnlyMemory<byte> Bytes) =>
+        (ClusterId, Group, Index, Term, Revision, LogTimeUs, FeatureLevel, Bytes) =
+            (this.ClusterId, this.Group, this.Index, this.Term, this.Revision, this.LogTimeUs, this.FeatureLevel, this.Bytes);
 
     /// <param name="bytes">The state's, and nobody else's.</param>
     public static SavedState Of(CoordinationState state, ReadOnlyMemory<byte> bytes)

@@ -57,6 +57,10 @@ public class QueryTicket(Query query) : ReadTicket
 /// <summary>A keep-alive of one session that waits for the next gathered entry. Completed exactly once.</summary>
 public class KeepAliveTicket(long sessionId, Identity? identity = null)
 {
+    public KeepAliveTicket(long sessionId) : this(sessionId, identity: null)
+    {
+    }
+
     public long SessionId { get; } = sessionId;
 
     /// <summary>Who asks; null: an earlier program, which asks nobody.</summary>

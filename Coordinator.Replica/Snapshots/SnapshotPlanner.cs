@@ -74,6 +74,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         return Begin(new SnapshotSource(install, Own: null));
     }
 
+    public long? CountBytesBeingWritten() => _writing?.Chunks().Sum(chunk => (long)chunk.Length);
+
     /// <param name="bytes">What was written in all.</param>
     public PreparedSnapshot? Written(long id, long bytes)
     {

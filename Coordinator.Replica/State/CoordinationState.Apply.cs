@@ -8,6 +8,14 @@ public sealed partial class CoordinationState
 {
     private static readonly CommandResult Nothing = new();
 
+    /// <summary>Applies the entry after <see cref="AppliedIndex"/>, with the time of day that the command carries.</summary>
+    public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ApplyEffects effects) =>
+        Apply(index, term, stampUs, command, change: null, effects, unixMs: null);
+
+    /// <summary>Applies a membership entry, with the time of day that the command carries.</summary>
+    public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ConfChangeV2? change, ApplyEffects effects) =>
+        Apply(index, term, stampUs, command, change, effects, unixMs: null);
+
     /// <summary>Applies the entry after <see cref="AppliedIndex"/>.</summary>
     /// <param name="stampUs">The entry's stamp; 0: none, nothing becomes due.</param>
     /// <param name="command">Null: an empty entry, or one that changes the membership.</param>

@@ -166,7 +166,7 @@ public sealed partial class CoordinationState
         return ttlUs != 0;
     }
 
-    /// <param name="nowUs">As for <see cref="Query"/>.</param>
+    /// <param name="nowUs">As for <see cref="Query(Contracts.Query, long)"/>.</param>
     public LongWaits FindLongWaits(long nowUs = 0) => LongWaits.Of(Sessions, Math.Max(nowUs, LogTimeUs));
 
     /// <inheritdoc cref="ConfigEventPage.Read"/>
@@ -174,12 +174,18 @@ public sealed partial class CoordinationState
         string key, bool isPrefix, long fromRevision, int bytesMax, bool withPrevious = false) =>
         ConfigEventPage.Read(Config, key, isPrefix, fromRevision, bytesMax, withPrevious);
 
+    /// <summary>Runs a query at <see cref="LogTimeUs"/>.</summary>
+    public QueryAnswer Query(Query query) => Query(query, nowUs: 0);
+
     /// <summary>Answers from this replica's state as it is now. A refusal is an answer with an error code.</summary>
     /// <param name="nowUs">The log time now, where it is known to be later than <see cref="LogTimeUs"/>.</param>
     public QueryAnswer Query(Query query, long nowUs = 0) => StateQueries.Answer(this, query, Math.Max(nowUs, LogTimeUs));
 
     /// <summary>The same bytes on every replica that applied the same entries.</summary>
     public void WriteSnapshot(IBufferWriter<byte> output) => Freeze().WriteSnapshot(output);
+
+    /// <summary>Returns a hash of the snapshot's bytes. The cost is that of writing a snapshot.</summary>
+    public ulong ComputeStateHash() => Freeze().ComputeHash();
 
     /// <summary>To write the snapshot of now later. Costs a walk over sessions and locks, but not over the configuration.</summary>
     /// <param name="expectedBytes">About so many for sessions and locks.</param>

@@ -14,6 +14,9 @@ public sealed class PackagesTests
 
     public static TheoryData<string> Names => [.. Packages.Keys];
 
+    /// <summary>The packages that applications compile against, which excludes tools.</summary>
+    internal static IEnumerable<string> Libraries => Packages.Where(package => !package.Value.Descendants("PackAsTool").Any()).Select(package => package.Key);
+
     [Theory]
     [MemberData(nameof(Names))]
     public void A_package_needs_only_what_can_be_had_beside_it(string name)

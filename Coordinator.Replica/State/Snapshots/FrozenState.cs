@@ -54,12 +54,7 @@ public sealed class FrozenState
     public int BeginningBytes => _beginning.WrittenCount;
 
     /// <summary>The bytes that <see cref="CoordinationState.WriteSnapshot"/> would have written then.</summary>
-    public void WriteSnapshot(IBufferWriter<byte> output)
-    {
-        var writer = new SnapshotWriter(output);
-        foreach (bool isLast in WriteParts(writer))
-            continue;
-    }
+    public void WriteSnapshot(IBufferWriter<byte> output) => WriteAll(output);
 
     /// <summary>
     /// The same bytes, in pieces of one size but the last: for a state of any size it takes no more memory than two of them. Each is
@@ -81,6 +76,16 @@ public sealed class FrozenState
                 writer.GoOnTo(written);
             }
         }
+    }
+
+    internal ulong ComputeHash() => WriteAll(output: null).Hash;
+
+    private SnapshotWriter WriteAll(IBufferWriter<byte>? output)
+    {
+        var writer = new SnapshotWriter(output);
+        foreach (bool isLast in WriteParts(writer))
+            continue;
+        return writer;
     }
 
     /// <returns>After each part, whether it was the last.</returns>

@@ -1,0 +1,44 @@
+using System.Buffers;
+using Coordinator.Raft;
+
+namespace Coordinator.Replica;
+
+/// <summary>A snapshot that the shell must write to storage.</summary>
+/// <param name="Id">Identifies the chunks, together with the epoch.</param>
+public sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source)
+{
+    /// <summary>Creates an instance from a serialized snapshot.</summary>
+    public SnapshotBytes(long Epoch, long Id, long Index, Term Term, ReadOnlyMemory<byte> Data)
+        : this(Epoch, Id, new SnapshotSource(new Snapshot(Index, Term, new ConfState(), Data), Own: null))
+    {
+    }
+
+    public long Index
+    {
+        get => Source.Snapshot.Index;
+        init => Source = Source with { Snapshot = Source.Snapshot with { Index = value } };
+    }
+
+    public Term Term
+    {
+        get => Source.Snapshot.Term;
+        init => Source = Source with { Snapshot = Source.Snapshot with { Term = value } };
+    }
+
+    /// <summary>The whole snapshot in one buffer. Use <see cref="SnapshotSource.Chunks"/> for a large state.</summary>
+    public ReadOnlyMemory<byte> Data
+    {
+        get
+        {
+            if (Source.Own is not { } own)
+                return Source.Snapshot.Data;
+            var bytes = new ArrayBufferWriter<byte>();
+            own.WriteSnapshot(bytes);
+            return bytes.WrittenMemory;
+        }
+        init => Source = new SnapshotSource(Source.Snapshot with { Data = value }, Own: null);
+    }
+
+    public void Deconstruct(out long Epoch, out long Id, out long Index, out Term Term, out ReadOnlyMemory<byte> Data) =>
+        (Epoch, Id, Index, Term, Data) = (this.Epoch, this.Id, this.Index, this.Term, this.Data);
+}
