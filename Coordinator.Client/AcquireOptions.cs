@@ -9,8 +9,6 @@ namespace Coordinator.Client;
 /// </summary>
 public sealed record AcquireOptions
 {
-    private readonly TimeSpan? _maxHold;
-
     /// <summary>
     /// At most 1 day; zero: one try; <see cref="Timeout.InfiniteTimeSpan"/>: as long as it takes. Null: infinite for an
     /// Acquire, one try for a TryAcquire.
@@ -18,15 +16,15 @@ public sealed record AcquireOptions
     public TimeSpan? Wait { get; init; }
 
     /// <summary>
-    /// The cluster takes it back so long after the grant, at most 1 day; then LostToken is cancelled. Has to be more than
-    /// <see cref="CoordinatorClientOptions.DriftMargin"/>: zero is refused, as it may be all that is left of somebody's time. Left out, or
-    /// <see cref="Timeout.InfiniteTimeSpan"/>: it is held until it is released or the session ends.
+    /// The time after the grant at which the cluster revokes it and LostToken is canceled. The value must exceed
+    /// <see cref="CoordinatorClientOptions.DriftMargin"/> and be at most 1 day. Zero (the default) and
+    /// <see cref="Timeout.InfiniteTimeSpan"/> mean no limit.
     /// </summary>
-    public TimeSpan MaxHold
-    {
-        get => _maxHold ?? TimeSpan.Zero;
-        init => _maxHold = value;
-    }
+    /// <remarks>
+    /// Allow several round trips to the cluster. If three grants in a row expire before the client can return them,
+    /// the acquire fails with <see cref="ErrorCode.InvalidHoldTime"/>.
+    /// </remarks>
+    public TimeSpan MaxHold { get; init; }
 
     /// <summary>
     /// If the holder's session expires, nobody gets it for so long, at most 1 minute: time for what the dead holder sent
@@ -39,6 +37,7 @@ public sealed record AcquireOptions
     /// their holder dies. So what is to be done once is not done again by instances that come to it a little later. Needs a cluster whose
     /// upgrade to level 10 is confirmed; not together with <see cref="IsReentrant"/> or <see cref="KeepAfterRelease"/>.
     /// </summary>
+    /// <remarks>Time in which the cluster is down or has no leader does not count, so an outage extends the period.</remarks>
     /// <example><code>
     /// await using LockHandle? job = await client.Locks.TryAcquireAsync("jobs/nightly", new() { AtLeastFor = TimeSpan.FromMinutes(10) });
     /// </code></example>
@@ -84,14 +83,9 @@ public sealed record AcquireOptions
     {
         Kind = kind,
         Names = names,
-        MaxHold = _maxHold switch
-        {
-            null => TimeSpan.Zero,
-            { } none when none == Timeout.InfiniteTimeSpan => TimeSpan.Zero,
-            { } over when over <= TimeSpan.Zero => throw new ArgumentException(
-                $"{nameof(MaxHold)} is {over}: it would be over at once. Leave it out for a holding without a maximum."),
-            { } most => most,
-        },
+        MaxHold = MaxHold == Timeout.InfiniteTimeSpan ? TimeSpan.Zero
+            : MaxHold >= TimeSpan.Zero ? MaxHold
+            : throw new ArgumentException($"{nameof(MaxHold)} is negative ({MaxHold}). Use a positive time, or zero for no limit."),
         LockDelay = LockDelay,
         AtLeast = AtLeastFor,
         Label = Label ?? "",

@@ -63,7 +63,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// Whether it is certainly held, by a look at the clocks now; a token that was linked to <see cref="LostToken"/> may hear
     /// of a loss a moment later. See there for when this waits. False after a release.
     /// </summary>
-    public virtual bool IsHeld => !_release.IsValueCreated && !LostToken.IsCancellationRequested;
+    public virtual bool IsHeld => _release is not { IsValueCreated: true } && !LostToken.IsCancellationRequested;
 
     /// <summary>
     /// Cancelled when somebody asks that it be released; nothing else has changed then. <see cref="ReleaseReason"/> says
@@ -110,11 +110,15 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Does work that is to end when this is lost. The work gets a token that is cancelled then, or with <paramref name="cancellationToken"/>.
+    /// Runs work while this handle is held. The work receives a token that is canceled when the handle is lost or
+    /// <paramref name="cancellationToken"/> is canceled.
     /// </summary>
-    /// <exception cref="LockLostException">It was lost before the work ended. What that ended with, if it failed, is inside.</exception>
+    /// <exception cref="LockLostException">
+    /// The handle was already lost or released, and the work did not start. Or the handle was lost before the work
+    /// ended, even if the work returned normally. If the work failed, its exception is the inner exception.
+    /// </exception>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        WorkWhileHeld.RunAsync(Name, work, LostToken, cancellationToken);
+        WorkWhileHeld.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
     /// <summary>
     /// Gives it back; done when the cluster has confirmed it. May be called again. Doesn't fail when it is lost already;

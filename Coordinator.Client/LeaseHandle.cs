@@ -49,7 +49,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     public virtual DateTimeOffset ValidUntil => _monitor.ValidUntil;
 
     /// <inheritdoc cref="HoldingHandle.IsHeld"/>
-    public virtual bool IsHeld => !_release.IsValueCreated && !LostToken.IsCancellationRequested;
+    public virtual bool IsHeld => _release is not { IsValueCreated: true } && !LostToken.IsCancellationRequested;
 
     /// <inheritdoc cref="HoldingHandle.ThrowIfLost"/>
     public virtual void ThrowIfLost()
@@ -60,7 +60,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
 
     /// <inheritdoc cref="HoldingHandle.RunAsync"/>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        WorkWhileHeld.RunAsync(Name, work, LostToken, cancellationToken);
+        WorkWhileHeld.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
     /// <inheritdoc cref="ClientRuntime.Platform"/>
     internal IClientPlatform? Platform => _runtime?.Platform;

@@ -88,8 +88,7 @@ public static partial class CommandRules
             or Command.OperationOneofCase.ChangePeers
             or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.CheckState
             ? Invalid($"{command.OperationCase} is not for clients.")
-            : Check(command) ?? CheckAnswered(command) ?? HoldingRules.CheckTimes(command.AcquireLock)
-                ?? AccessRules.CheckTimes(command.CreateAccessToken);
+            : Check(command) ?? CheckAnswered(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
 
     // Nobody can have the answer to a request before making it; believed, it would drop results that are still needed.
     private static (ErrorCode, string)? CheckAnswered(Command command) => command.AnsweredBelow <= command.RequestId

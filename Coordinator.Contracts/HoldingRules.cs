@@ -27,11 +27,6 @@ internal static class HoldingRules
             ?? JobRules.CheckRun(acquire);
     }
 
-    /// <summary>Whoever has no time left must not get a holding without an end.</summary>
-    public static (ErrorCode, string)? CheckTimes(AcquireLock? acquire) => acquire is { HasMaxHoldUs: true, MaxHoldUs: 0 }
-        ? (ErrorCode.InvalidHoldTime, "A maximum hold of 0 is over at once. Leave it out for a holding without one.")
-        : null;
-
     public static (ErrorCode, string)? Check(ReleaseLock release)
     {
         if (release.Kind == HoldingKind.Lease)

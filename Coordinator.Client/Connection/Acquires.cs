@@ -7,6 +7,9 @@ namespace Coordinator.Client.Connection;
 /// <summary>Acquires as the public classes make them: arguments are checked here, and nothing that is lost is handed out.</summary>
 internal static class Acquires
 {
+    // One grant can expire during a pause of the process. Several in a row show that MaxHold is too short.
+    private const int MaxExpiredGrants = 3;
+
     /// <returns>Null when the wait is over.</returns>
     public static Task<Holding?> TryAcquireAsync(
         this ClientGroups groups, AcquireRequest request, TimeSpan wait, CancellationToken cancellationToken) =>
@@ -21,7 +24,7 @@ internal static class Acquires
         Scope scope = Scope.Of(request.Names);
         TimeSpan start = groups.Clock.Now().Monotonic;
         TimeSpan remaining = wait;
-        while (true)
+        for (int grants = 1; ; grants++)
         {
             Completion completion = await RunAsync(groups, new AcquireOperation(request, remaining), scope, cancellationToken).ConfigureAwait(false);
             if (completion is not Completion.Acquired { Holding: var holding })
@@ -29,8 +32,14 @@ internal static class Acquires
             // This process may have been stopped between the grant and here: what is lost is not handed out.
             if (!((LossMonitor)holding.Monitor!).IsKnownLost())
                 return holding;
-            // A hold that is shorter than the way to the cluster and back would be lost each time.
-            if (remaining == TimeSpan.Zero)
+            if (request.MaxHold > TimeSpan.Zero && grants == MaxExpiredGrants)
+            {
+                throw new CoordinatorException(
+                    ErrorCode.InvalidHoldTime,
+                    $"'{request.Names[0]}' was granted {grants} times, but each grant expired before the client could return it. "
+                    + $"Increase MaxHold ({(long)request.MaxHold.TotalMilliseconds} ms) to several round trips to the cluster.");
+            }
+            if (request.MaxHold == TimeSpan.Zero && remaining == TimeSpan.Zero)
                 return null;
             TimeSpan left = wait - (groups.Clock.Now().Monotonic - start);
             remaining = wait == Timeout.InfiniteTimeSpan ? wait : left > TimeSpan.Zero ? left : TimeSpan.Zero;

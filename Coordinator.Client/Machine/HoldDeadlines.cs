@@ -24,6 +24,22 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     public bool IsLate(ClientInstant sent, TimeSpan maxHold) =>
         maxHold > TimeSpan.Zero && clock.Now.Since(sent) > maxHold / PromptGrantParts;
 
+    /// <summary>
+    /// Whether at least half of the hold remains if it counts from the sending. A measurement takes two more round
+    /// trips. It either ends within that half, or would leave the caller less than that half.
+    /// </summary>
+    public bool IsHalfLeft(ClientInstant sent, TimeSpan maxHold) => clock.Now.Since(sent) <= options.HoldValidity(maxHold) / 2;
+
+    /// <summary>Applies a measurement. A deadline that the caller already has is certain too, so it never moves back.</summary>
+    public void SetMeasured(Holding holding, ClientInstant from, TimeSpan remaining)
+    {
+        // After a jump of the wall clock, only the measurement is certain.
+        SessionLifetime? known = holding is { Unmeasured: null, Lifetime: { } lifetime } && lifetime.JumpSeenAt == TimeSpan.MinValue ? lifetime : null;
+        Set(holding, from, remaining);
+        if (known?.Remaining(clock.Now) > holding.Lifetime!.Remaining(clock.Now))
+            Set(holding, known);
+    }
+
     public void Set(Holding holding, ClientInstant from, TimeSpan maxHold)
     {
         if (maxHold <= TimeSpan.Zero)

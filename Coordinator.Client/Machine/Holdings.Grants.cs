@@ -157,7 +157,12 @@ internal sealed partial class Holdings
         }
         // An entering was granted at once.
         if (!isEntered && _deadlines.IsLate(sent, maxHold))
-            return false;
+        {
+            if (!_deadlines.IsHalfLeft(sent, maxHold))
+                return false;
+            // The caller starts now, and the measurement extends the deadline.
+            Measure(holding);
+        }
         _deadlines.Set(holding, sent, maxHold);
         return true;
     }
@@ -215,7 +220,7 @@ internal sealed partial class Holdings
         }
         holding.IsEndUnknown = false;
         if (remaining.Min() != long.MaxValue)
-            _deadlines.Set(holding, mark.FirstSent!.Value, TimeSpan.FromMicroseconds(Math.Max(1, remaining.Min())));
+            _deadlines.SetMeasured(holding, mark.FirstSent!.Value, TimeSpan.FromMicroseconds(Math.Max(1, remaining.Min())));
         if (holding.Unmeasured is not { } acquire)
         {
             effects.Add(new ClientEffect.HoldingExtended(holding, holding.Lifetime!));

@@ -18,8 +18,9 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
 
     public void Begin(LeaseOperation operation)
     {
-        // Lost already, or released: the cluster ends it, or has been told.
-        if (operation is ReleaseLeaseOperation { Lease.IsOver: true })
+        // A lost lease that the client renewed is already released or left to expire. Any other lease may have been
+        // renewed by its id and outlive the local deadline, so its release is always sent.
+        if (operation is ReleaseLeaseOperation { Lease: { IsOver: true, IsRenewed: true } })
         {
             callers.Complete(operation, new Completion.Released());
             return;
@@ -29,7 +30,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
             callers.Complete(operation, new Completion.Refused(ErrorCode.LeaseNotFound, ErrorText.Of(ErrorCode.LeaseNotFound)));
             return;
         }
-        if (operation is ReleaseLeaseOperation { Lease: { } released })
+        if (operation is ReleaseLeaseOperation { Lease: { IsOver: false } released })
             End(released);
         operation.Frame = open.NewFrame(operation);
         operation.Frame.Command = operation.MakeCommand();

@@ -528,8 +528,10 @@ public sealed class CoordinatorClientTests
             () => new CoordinatorClient(new CoordinatorClientOptions { RequestTimeout = TimeSpan.Zero }));
     }
 
-    [Fact]
-    public async Task A_try_ends_though_its_hold_is_over_each_time_that_the_grant_comes_in()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(Timeout.Infinite)]
+    public async Task An_acquire_fails_with_the_reason_if_MaxHold_keeps_expiring_before_the_grant_arrives(int waitMs)
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -540,28 +542,22 @@ public sealed class CoordinatorClientTests
             options.DriftMarginRatio = 0.49;
             options.DriftMargin = TimeSpan.FromMilliseconds(411);
         });
+        int acquires = 0;
         silo.Intercept = (frame, _) =>
         {
             if (frame.Command?.AcquireLock is not null)
+            {
+                acquires++;
                 time.Pass(TimeSpan.FromMilliseconds(100));
+            }
             return false;
         };
-        AcquireOptions brief = new() { MaxHold = TimeSpan.FromSeconds(1) };
-        Assert.Null(await client.Locks.TryAcquireAsync("a", brief).WaitAsync(Patience));
-    }
+        AcquireOptions brief = new() { MaxHold = TimeSpan.FromSeconds(1), Wait = TimeSpan.FromMilliseconds(waitMs) };
 
-    [Fact]
-    public async Task A_maximum_hold_of_nothing_is_refused_and_none_is_left_out()
-    {
-        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = ["http://127.0.0.1:1"] });
-        foreach (TimeSpan over in (TimeSpan[])[TimeSpan.Zero, TimeSpan.FromSeconds(-5)])
-        {
-            ArgumentException e = await Assert.ThrowsAsync<ArgumentException>(
-                () => client.Locks.AcquireAsync("a", new AcquireOptions { MaxHold = over }));
-            Assert.Contains("Leave it out", e.Message, StringComparison.Ordinal);
-        }
-        Assert.Equal(TimeSpan.Zero, new AcquireOptions { MaxHold = Timeout.InfiniteTimeSpan }.ToRequest(HoldingKind.Lock, "a").MaxHold);
-        Assert.Equal(TimeSpan.Zero, new AcquireOptions().ToRequest(HoldingKind.Lock, "a").MaxHold);
+        CoordinatorException failure = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("a", brief).WaitAsync(Patience));
+
+        Assert.Equal((ErrorCode.InvalidHoldTime, 3), (failure.Code, acquires));
+        Assert.Contains("Increase MaxHold", failure.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,5 +1,7 @@
+using System.Text.Json;
 using Coordinator.Client;
 using Coordinator.Testing;
+using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Client;
 
@@ -57,16 +59,148 @@ public sealed class HandleTests
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
 
+        InvalidOperationException form = new("A library's own.");
+        LockLostException refused = new("refused");
         Task working = held.RunAsync(lost => Task.Delay(Timeout.InfiniteTimeSpan, lost));
+        Task checking = RunAfterLoss(held.ThrowIfLost), failing = RunAfterLoss(() => throw form), fenced = RunAfterLoss(() => throw refused);
         await client.Locks.ForceReleaseAsync("a", "a test");
         await Assert.ThrowsAsync<LockLostException>(() => working);
-        await Assert.ThrowsAsync<LockLostException>(() => held.RunAsync(async _ => { await Task.Yield(); held.ThrowIfLost(); }));
-        InvalidOperationException form = new("A library's own.");
-        LockLostException wrapped = await Assert.ThrowsAsync<LockLostException>(() => held.RunAsync(_ => throw form));
-        Assert.Same(form, wrapped.InnerException);
-        LockLostException refused = new("refused");
-        Assert.Same(refused, await Assert.ThrowsAsync<LockLostException>(() => held.RunAsync(_ => throw refused)));
+        await Assert.ThrowsAsync<LockLostException>(() => checking);
+        Assert.Same(form, (await Assert.ThrowsAsync<LockLostException>(() => failing)).InnerException);
+        Assert.Same(refused, await Assert.ThrowsAsync<LockLostException>(() => fenced));
         Assert.IsAssignableFrom<LockLostException>(new Coordinator.Fences.Npgsql.FenceRefusedException("refused"));
+
+        Task RunAfterLoss(Action end) => held.RunAsync(async lost =>
+        {
+            await UntilCanceledAsync(lost);
+            end();
+        });
+    }
+
+    [Fact]
+    public async Task RunAsync_throws_if_the_work_returns_normally_after_the_loss()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        await using LockHandle held = await client.Locks.AcquireAsync("a", CancellationToken.None);
+        await using LeaseHandle lease = await client.Leases.AcquireAsync("l", "me", TimeSpan.FromSeconds(1), renews: false);
+        Task underLock = held.RunAsync(UntilCanceledAsync), underLease = lease.RunAsync(UntilCanceledAsync);
+
+        await client.Locks.ForceReleaseAsync("a", "a test");
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+
+        await Assert.ThrowsAsync<LockLostException>(() => underLock);
+        await Assert.ThrowsAsync<LockLostException>(() => underLease);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task RunAsync_starts_no_work_on_a_lost_or_released_handle(bool isReleased)
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        await using LockHandle held = await client.Locks.AcquireAsync("a", new AcquireOptions { MaxHold = TimeSpan.FromSeconds(1) });
+        await using LeaseHandle lease = await client.Leases.AcquireAsync("l", "me", TimeSpan.FromSeconds(1), renews: false);
+        await (isReleased ? Task.WhenAll(held.ReleaseAsync(), lease.ReleaseAsync()) : cluster.AdvanceAsync(TimeSpan.FromSeconds(2)));
+        int starts = 0;
+
+        await Assert.ThrowsAsync<LockLostException>(() => held.RunAsync(_ => Task.FromResult(++starts)));
+        await Assert.ThrowsAsync<LockLostException>(() => lease.RunAsync(_ => Task.FromResult(++starts)));
+
+        Assert.Equal(0, starts);
+    }
+
+    [Fact]
+    public async Task RunAsync_allows_the_work_to_release_the_handle()
+    {
+        await using TestCluster cluster = new();
+        await using LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a", CancellationToken.None);
+
+        await held.RunAsync(held.ReleaseAsync);
+
+        Assert.False(held.IsHeld);
+    }
+
+    [Fact]
+    public async Task RunAsync_works_on_a_test_double_that_overrides_only_the_name_and_the_lost_token()
+    {
+        using CancellationTokenSource lost = new();
+        HoldingHandle held = new StubHandle(lost.Token);
+
+        await held.RunAsync(_ => Task.CompletedTask);
+        await Assert.ThrowsAsync<LockLostException>(() => held.RunAsync(_ => lost.CancelAsync()));
+    }
+
+    [Fact]
+    public async Task Disposing_releases_a_lease_that_was_renewed_by_id_past_its_first_time_to_live()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient(), renewer = cluster.CreateClient("renewer");
+        LeaseHandle lease = await client.Leases.AcquireAsync("l", "me", TimeSpan.FromSeconds(10), renews: false);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(6));
+        await renewer.Leases.RenewAsync("l", lease.FencingToken);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(6));
+        Assert.NotNull(await renewer.Leases.DescribeAsync("l"));
+
+        await lease.DisposeAsync();
+
+        Assert.Null(await renewer.Leases.DescribeAsync("l"));
+    }
+
+    [Fact]
+    public async Task Disposing_an_expired_lease_does_not_release_its_successor()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        LeaseHandle expired = await client.Leases.AcquireAsync("l", "me", TimeSpan.FromSeconds(1), renews: false);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
+        await using LeaseHandle next = await client.Leases.AcquireAsync("l", "next", TimeSpan.FromSeconds(10));
+
+        await expired.DisposeAsync();
+
+        Assert.Equal(next.FencingToken, Assert.Single((await client.Leases.DescribeAsync("l"))!.Holders).FencingToken);
+    }
+
+    [Fact]
+    public async Task AtLeastFor_does_not_count_the_time_in_which_the_cluster_is_down()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        await (await client.Locks.AcquireAsync("job", new AcquireOptions { AtLeastFor = TimeSpan.FromSeconds(30) })).DisposeAsync();
+        cluster.CrashAll();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(60));
+        cluster.Restart();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+        CoordinatorClient later = cluster.CreateClient("later");
+
+        Assert.Null(await later.Locks.TryAcquireAsync("job"));
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        await using LockHandle? next = await later.Locks.TryAcquireAsync("job");
+        Assert.NotNull(next);
+    }
+
+    [Fact]
+    public async Task A_zero_or_infinite_MaxHold_means_no_limit_also_when_bound_from_configuration_or_JSON()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        AcquireOptions?[] unlimited =
+        [
+            new() { MaxHold = TimeSpan.Zero },
+            new() { MaxHold = TimeSpan.Zero, KeepAfterRelease = true },
+            new() { MaxHold = Timeout.InfiniteTimeSpan },
+            new ConfigurationBuilder().AddInMemoryCollection([new("Label", "bound")]).Build().Get<AcquireOptions>(),
+            new ConfigurationBuilder().AddInMemoryCollection([new("MaxHold", "00:00:00")]).Build().Get<AcquireOptions>(),
+            JsonSerializer.Deserialize<AcquireOptions>(JsonSerializer.Serialize(new AcquireOptions())),
+        ];
+
+        LockHandle[] held = await Task.WhenAll(unlimited.Select((options, index) => client.Locks.AcquireAsync($"a/{index}", options)));
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+
+        Assert.All(held, handle => Assert.True(handle.IsHeld));
+        Assert.Equal(new AcquireOptions(), unlimited[0]);
+        await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("b", new AcquireOptions { MaxHold = TimeSpan.FromSeconds(-5) }));
     }
 
     [Fact]
@@ -134,5 +268,15 @@ public sealed class HandleTests
 
         await using LockHandle held = await client.Locks.AcquireAsync("a", brief with { MaxHold = TimeSpan.FromMilliseconds(21) });
         Assert.True(held.IsHeld);
+    }
+
+    private static async Task UntilCanceledAsync(CancellationToken token) =>
+        await Task.Delay(Timeout.InfiniteTimeSpan, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private sealed class StubHandle(CancellationToken lost) : HoldingHandle
+    {
+        public override string Name => "stub";
+
+        public override CancellationToken LostToken => lost;
     }
 }

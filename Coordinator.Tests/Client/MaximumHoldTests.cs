@@ -27,6 +27,34 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
+    public void A_short_hold_is_returned_after_one_round_trip_if_half_of_it_remains()
+    {
+        var (caller, frame) = Start(Limited with { MaxHold = TimeSpan.FromMilliseconds(200) });
+        _host.Pass(TimeSpan.FromMilliseconds(80));
+        _host.Answer(frame, Outcome.Granted, 42);
+
+        Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
+        // 200 ms less 1 % and 20 ms, counted from the sending.
+        Assert.Equal(TimeSpan.FromMilliseconds(98), holding.Lifetime!.Remaining(_host.Now));
+    }
+
+    [Theory]
+    [InlineData(4000, 3940)]
+    [InlineData(2000, 2940)]
+    public void A_grant_after_a_short_wait_is_returned_at_once_and_the_measurement_only_extends_it(int measuredMs, int remainingMs)
+    {
+        var (caller, frame) = Start();
+        PassAlive(TimeSpan.FromSeconds(1));
+        _host.Answer(frame, Outcome.Granted, 42);
+        Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
+
+        _host.Answer(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
+        AnswerRemaining(TimeSpan.FromMilliseconds(measuredMs));
+
+        Assert.Equal(TimeSpan.FromMilliseconds(remainingMs), holding.Lifetime!.Remaining(_host.Now));
+    }
+
+    [Fact]
     public void A_lost_holding_is_released_and_the_next_of_the_client_is_served()
     {
         var (_, frame) = Start();

@@ -10,13 +10,8 @@ public sealed class FieldLimitTests
     private static readonly long LockDelayMaxUs = (long)Limits.LockDelayMax.TotalMicroseconds;
 
     [Fact]
-    public void Who_has_no_time_left_gets_no_holding_without_an_end()
-    {
-        Assert.Equal(ErrorCode.InvalidHoldTime, CommandRules.CheckFromClient(Acquire(new AcquireLock { Name = "x", MaxHoldUs = 0 }))?.Code);
-        Assert.Null(CommandRules.CheckFromClient(Acquire(new AcquireLock { Name = "x" })));
-        // As what is in a log already was taken for long.
-        Expect(ErrorCode.Ok, Acquire(new AcquireLock { Name = "x", MaxHoldUs = 0 }));
-    }
+    public void A_client_may_send_a_maximum_hold_of_zero() =>
+        Assert.Null(CommandRules.CheckFromClient(Acquire(new AcquireLock { Name = "x", MaxHoldUs = 0 })));
 
     [Fact]
     public void A_holding_lasts_a_day_at_most()

@@ -78,7 +78,8 @@ internal sealed class HoldingResource(
                 fields.Microseconds("lockDelaySeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.LockDelayMax) ?? 0,
             Concurrent = fields.Choice("concurrent", "false", "true") == "true",
         };
-        if (fields.Microseconds("maxHoldSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is { } maxHoldUs)
+        // Zero stays unset, because a leader that runs the previous release rejects an explicit zero.
+        if (fields.Microseconds("maxHoldSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is > 0 and var maxHoldUs)
             acquire.MaxHoldUs = maxHoldUs;
         switch (kind)
         {

@@ -36,6 +36,19 @@ public sealed class HttpHoldingTests : IAsyncLifetime
             _silo.Group.Proposed.Select(command => command.AcquireLock));
     }
 
+    [Theory]
+    [InlineData("locks/a/acquire", """{"sessionId":7,"maxHoldSeconds":0}""")]
+    [InlineData("semaphores/s/acquire", """{"sessionId":7,"limit":2,"maxHoldSeconds":0.0}""")]
+    [InlineData("elections/e/campaign", """{"sessionId":7,"maxHoldSeconds":0}""")]
+    public async Task A_maximum_hold_of_zero_means_no_limit(string path, string body)
+    {
+        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+
+        await PostAsync(path, body);
+
+        Assert.False(Assert.Single(_silo.Group.Proposed).AcquireLock.HasMaxHoldUs);
+    }
+
     [Fact]
     public async Task Permits_of_a_semaphore_are_acquired_and_released()
     {
@@ -97,8 +110,6 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [InlineData("semaphores/s/acquire", """{"sessionId":7,"limit":2,"permits":3}""", ErrorCode.InvalidPermits)]
     [InlineData("semaphores/s/acquire", """{"sessionId":7,"limit":2,"mode":"shared"}""", ErrorCode.InvalidRequest)]
     [InlineData("locks/a/acquire", """{"sessionId":7,"maxHoldSeconds":86401}""", ErrorCode.InvalidHoldTime)]
-    [InlineData("locks/a/acquire", """{"sessionId":7,"maxHoldSeconds":0}""", ErrorCode.InvalidHoldTime)]
-    [InlineData("semaphores/s/acquire", """{"sessionId":7,"limit":2,"maxHoldSeconds":0.0}""", ErrorCode.InvalidHoldTime)]
     [InlineData("locks/a/acquire", """{"sessionId":7,"lockDelaySeconds":61}""", ErrorCode.InvalidHoldTime)]
     [InlineData("locks/a/acquire", """{"sessionId":7,"mode":"upgrade","reentrant":true}""", ErrorCode.InvalidRequest)]
     [InlineData("locks/a/acquire", """{"sessionId":7,"mode":"shared","atLeastSeconds":1}""", ErrorCode.InvalidRequest)]
