@@ -19,6 +19,9 @@ internal static class PackagePrograms
             case ("holders", [var silo, var connectionString, var count]):
                 PausedHolders.RunAsync(silo, connectionString, int.Parse(count, CultureInfo.InvariantCulture)).GetAwaiter().GetResult();
                 return true;
+            case ("load", _):
+                Upgrade.LoadProgram.RunAsync(args).GetAwaiter().GetResult();
+                return true;
             default:
                 return false;
         }

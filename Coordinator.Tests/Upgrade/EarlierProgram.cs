@@ -7,78 +7,125 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Upgrade;
 
-/// <summary>
-/// The silo of the release that every later one works with. It is built from the repository's history, once, into a folder of
-/// its own below artifacts/.
-/// </summary>
-internal static class EarlierProgram
+/// <summary>A release that is built once from the repository's history, into its own folder below artifacts/.</summary>
+internal sealed class EarlierProgram
 {
-    private const string Commit = "d1c40026f0cff7a0502a32538fe16d9858c1e132";
+    private const string LoadProject = "Load";
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20);
-    private static readonly string Folder = Path.Combine(RepositoryRoot.Path, "artifacts", "earlier", Commit);
-    private static readonly Lazy<Task<string>> Built = new(FindOrBuildAsync);
 
-    // Not while the class is initialized: what it waits for goes on in another thread, which would wait for that.
-    private static readonly Lazy<string?> Obstacle = new(() => Directory.Exists(Folder) ? null : FindObstacle());
+    private readonly string _commit;
+    private readonly string _folder;
+    private readonly Func<string, Task<string[]>> _prepare;
+    private readonly Lazy<Task> _built;
 
-    /// <summary>Null: it is there, or can be built.</summary>
-    public static string? SkipReason => Obstacle.Value;
+    // Lazy, because waiting for git during class initialization would deadlock with the thread that continues the wait.
+    private readonly Lazy<string?> _obstacle;
 
-    /// <summary>Where its Coordinator.Silo.dll is.</summary>
-    public static Task<string> FolderAsync() => Built.Value;
-
-    private static async Task<string> FindOrBuildAsync()
+    /// <param name="prepare">Adapts the sources in the given folder and returns the arguments for dotnet build.</param>
+    private EarlierProgram(string commit, Func<string, Task<string[]>> prepare)
     {
-        Directory.CreateDirectory(Path.GetDirectoryName(Folder)!);
-        // Another run of the tests may be building it.
-        using CancellationTokenSource patience = new(Patience);
-        await using FileStream alone = await FileLock.TakeAsync(Folder + ".lock", patience.Token);
-        if (!Directory.Exists(Folder))
-        {
-            string unfinished = Folder + ".unfinished";
-            if (Directory.Exists(unfinished))
-                Directory.Delete(unfinished, recursive: true);
-            await BuildAsync(unfinished);
-            Directory.Move(unfinished, Folder);
-        }
-        return Path.Combine(BuiltIn(Folder), "bin", "Coordinator.Silo", "debug");
+        _commit = commit;
+        _folder = Path.Combine(RepositoryRoot.Path, "artifacts", "earlier", commit);
+        _prepare = prepare;
+        _built = new(BuildIfOutdatedAsync);
+        _obstacle = new(() => File.Exists(Marker) ? null : FindObstacle());
     }
 
-    /// <summary>Beside the source: the SDK compiles nothing that is below this.</summary>
-    private static string BuiltIn(string folder) => Path.Combine(folder, "built");
+    public static EarlierProgram FirstRelease { get; } = new("d1c40026f0cff7a0502a32538fe16d9858c1e132", PrepareFirstReleaseAsync);
 
-    private static async Task BuildAsync(string folder)
+    /// <summary>The release that an unconfirmed upgrade can go back to. Its build includes <see cref="LoadProgram"/>.</summary>
+    public static EarlierProgram PreviousRelease { get; } = new("c987366eab88413c2a268c4cfe0f63d99649c707", AddLoadProjectAsync);
+
+    /// <summary>Why the release cannot be built, or null if it can.</summary>
+    public string? SkipReason => _obstacle.Value;
+
+    private static string LoadSource => Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "Upgrade", "LoadProgram.cs");
+
+    /// <summary>A file that is written after each successful build.</summary>
+    private string Marker => Path.Combine(_folder, "complete");
+
+    /// <summary>Outside the source folder, because the SDK compiles nothing below its output path.</summary>
+    private string Output => Path.Combine(_folder, "built");
+
+    /// <summary>Returns the folder that contains Coordinator.Silo.dll.</summary>
+    public Task<string> FolderAsync() => OutputOfAsync("Coordinator.Silo");
+
+    /// <summary>Returns the path of the assembly that runs <see cref="LoadProgram"/>.</summary>
+    public async Task<string> LoadProgramAsync() => Path.Combine(await OutputOfAsync(LoadProject), $"{LoadProject}.dll");
+
+    private async Task<string> OutputOfAsync(string project)
     {
-        string source = Path.Combine(folder, "source");
-        string archive = Path.Combine(folder, "source.tar");
+        await _built.Value;
+        return Path.Combine(Output, "bin", project, "debug");
+    }
+
+    private async Task BuildIfOutdatedAsync()
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(_folder)!);
+        // Another test run may be building the same release.
+        using CancellationTokenSource patience = new(Patience);
+        await using FileStream alone = await FileLock.TakeAsync(_folder + ".lock", patience.Token);
+        string source = Path.Combine(_folder, "source");
+        if (!File.Exists(Marker))
+            await ExtractAsync(source);
+        else if (this != PreviousRelease || File.GetLastWriteTimeUtc(Marker) > File.GetLastWriteTimeUtc(LoadSource))
+            return;
+
+        // A later compiler may warn about code that was acceptable then. The shared compiler server is already warm.
+        await RunAsync(
+        [
+            "dotnet", "build", .. await _prepare(source), "--verbosity", "quiet", "--nologo", $"-p:ArtifactsPath={Output}",
+            "-p:TreatWarningsAsErrors=false", "-p:RunAnalyzers=false", "-nodeReuse:false",
+        ]);
+        await File.WriteAllTextAsync(Marker, _commit);
+    }
+
+    private async Task ExtractAsync(string source)
+    {
+        if (Directory.Exists(_folder))
+            Directory.Delete(_folder, recursive: true);
         Directory.CreateDirectory(source);
-        await RunAsync("git", "-C", RepositoryRoot.Path, "archive", "--format=tar", "--output", archive, Commit);
+        string archive = Path.Combine(_folder, "source.tar");
+        await RunAsync("git", "-C", RepositoryRoot.Path, "archive", "--format=tar", "--output", archive, _commit);
         await TarFile.ExtractToDirectoryAsync(archive, source, overwriteFiles: false);
         File.Delete(archive);
+    }
 
-        // With the Orleans host, whose packages want a later version than the exact one that is named here.
+    private static async Task<string[]> PrepareFirstReleaseAsync(string source)
+    {
+        // The packages of the Orleans host need a later version than the exact one that this release names.
         string packages = Path.Combine(source, "Directory.Packages.props");
         await File.WriteAllTextAsync(
             packages, (await File.ReadAllTextAsync(packages)).Replace("[10.0.0]", "10.0.0", StringComparison.Ordinal));
-
-        // Later compilers may warn of what was in order then. Other tests run meanwhile, and go first.
-        await RunAsync(
-            "nice", "dotnet", "build", Path.Combine(source, "Coordinator.Silo"), "--verbosity", "quiet", "--nologo",
-            "-p:Orleans=true", $"-p:ArtifactsPath={BuiltIn(folder)}", "-p:TreatWarningsAsErrors=false", "-p:RunAnalyzers=false",
-            "-p:UseSharedCompilation=false", "-nodeReuse:false");
+        return [Path.Combine(source, "Coordinator.Silo"), "-p:Orleans=true"];
     }
 
-    private static string? FindObstacle()
+    /// <summary>The project references the server, so one build produces the server, the client and the instance.</summary>
+    private static async Task<string[]> AddLoadProjectAsync(string source)
+    {
+        string project = Directory.CreateDirectory(Path.Combine(source, LoadProject)).FullName;
+        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), $"await {typeof(LoadProgram).FullName}.RunAsync(args[1].Split('\\n'));");
+        await File.WriteAllTextAsync(Path.Combine(project, "LoadProgram.cs"), await File.ReadAllTextAsync(LoadSource));
+        await File.WriteAllTextAsync(Path.Combine(project, $"{LoadProject}.csproj"), """
+            <Project Sdk="Microsoft.NET.Sdk">
+              <PropertyGroup><OutputType>Exe</OutputType></PropertyGroup>
+              <ItemGroup><ProjectReference Include="../integrations/Coordinator.InApplication/Coordinator.InApplication.csproj" /></ItemGroup>
+            </Project>
+            """);
+        return [project];
+    }
+
+    private string? FindObstacle()
     {
         try
         {
-            (int code, string output) = TryRunAsync("git", "-C", RepositoryRoot.Path, "cat-file", "-e", Commit + "^{commit}")
+            (int code, string output) = TryRunAsync("git", "-C", RepositoryRoot.Path, "cat-file", "-e", _commit + "^{commit}")
                 .GetAwaiter().GetResult();
-            return code == 0 ? null : $"The history of this checkout lacks {Commit[..7]} (a shallow clone, or no clone): {output.Trim()}";
+            return code == 0 ? null : $"The history of this checkout lacks {_commit[..7]} (a shallow clone, or no clone): {output.Trim()}";
         }
         catch (Win32Exception e)
         {
-            return $"{Commit[..7]} is built from the repository's history, and git does not run: {e.Message}";
+            return $"{_commit[..7]} is built from the repository's history, and git does not run: {e.Message}";
         }
     }
 

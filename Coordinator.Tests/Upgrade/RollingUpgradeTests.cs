@@ -22,7 +22,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     [UpgradeFact]
     public async Task A_clusters_silos_are_replaced_and_nothing_is_lost()
     {
-        string earlier = await EarlierProgram.FolderAsync();
+        string earlier = await EarlierProgram.FirstRelease.FolderAsync();
         RunningCluster cluster = new() { ProgramFolder = earlier };
         try
         {
@@ -45,7 +45,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     [UpgradeFact]
     public async Task Orleans_silos_are_replaced_and_nothing_is_lost()
     {
-        string earlier = await EarlierProgram.FolderAsync();
+        string earlier = await EarlierProgram.FirstRelease.FolderAsync();
         OrleansCluster cluster = new() { ProgramFolder = earlier };
         try
         {
@@ -114,7 +114,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     }
 
     /// <summary>Whoever was replaced leads next: so each program leads the other one's silos.</summary>
-    private static async Task LeadAsync(RunningCluster cluster, int silo)
+    internal static async Task LeadAsync(RunningCluster cluster, int silo)
     {
         if (await cluster.LeaderAsync(silo) == silo)
             return;

@@ -1,10 +1,10 @@
 namespace Coordinator.Tests.Upgrade;
 
 /// <summary>
-/// A test that runs the earlier release's program. Skipped, with the reason, where that can't be built.
+/// A test that runs an earlier release. The test is skipped, with the reason, if the releases cannot be built.
 /// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class UpgradeFactAttribute : FactAttribute
 {
-    public UpgradeFactAttribute() => Skip = EarlierProgram.SkipReason;
+    public UpgradeFactAttribute() => Skip = EarlierProgram.FirstRelease.SkipReason ?? EarlierProgram.PreviousRelease.SkipReason;
 }

@@ -1,0 +1,172 @@
+using System.Diagnostics;
+using System.Globalization;
+using Coordinator.Client;
+using Coordinator.InApplication;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Tests.Upgrade;
+
+/// <summary>
+/// An application that competes for locks and reports every grant and confirmed write on standard output. It reads
+/// commands from standard input and stops when the input ends. Any error or lost lock ends the process.
+/// </summary>
+/// <remarks>
+/// <see cref="EarlierProgram"/> also compiles this file against the previous release. The file must therefore use
+/// only the public API of that release, and no other file of the tests.
+/// </remarks>
+internal sealed class LoadProgram(CoordinatorClient client, string id)
+{
+    private const string Counter = "mixed/counter";
+    private const string Document = "mixed/document";
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+
+    /// <param name="args">
+    /// <c>ID client URL...</c>, or <c>ID instance CONNECTION_STRING CONNECTIONS DATA_FOLDER</c>.
+    /// </param>
+    public static async Task RunAsync(string[] args)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Logging.AddConsole(options => options.LogToStandardErrorThreshold = LogLevel.Trace);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = options.RequestTimeout = Timeout);
+        if (args is [_, "instance", var database, var connections, var folder])
+        {
+            builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", database)]);
+            builder.AddCoordinator("shop", options => (options.Connections, options.DataFolder) = (Enum.Parse<InstanceConnections>(connections), folder));
+        }
+        else
+        {
+            builder.Services.AddSingleton(services => new CoordinatorClient(new CoordinatorClientOptions
+            {
+                Endpoints = args[2..],
+                SessionTtl = Timeout,
+                RequestTimeout = Timeout,
+                LoggerFactory = services.GetRequiredService<ILoggerFactory>(),
+            }));
+        }
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        await new LoadProgram(host.Services.GetRequiredService<CoordinatorClient>(), args[0]).RunAsync();
+        await host.StopAsync();
+    }
+
+    private async Task RunAsync()
+    {
+        using CancellationTokenSource stopping = new();
+        await using LockHandle own = await client.Locks.AcquireAsync($"mixed/own/{id}", Timeout);
+        Task[] tasks = [WorkAsync(stopping.Token), LeadAsync(stopping.Token), Task.Run(ServeCommandsAsync)];
+        await await Task.WhenAny(tasks);
+        await stopping.CancelAsync();
+        await Task.WhenAll(tasks);
+        own.ThrowIfLost();
+    }
+
+    private async Task ServeCommandsAsync()
+    {
+        while (Console.ReadLine() is { } command)
+        {
+            try
+            {
+                if (command.Split(' ') is ["confirm", var level])
+                    await client.Cluster.ConfirmUpgradeAsync(int.Parse(level, CultureInfo.InvariantCulture));
+            }
+            catch (CoordinatorException e) when (e.Code == ErrorCodes.MemberNotUpgraded)
+            {
+                // The report shows the unchanged level, and the test tries again.
+                await Console.Error.WriteLineAsync(e.Message);
+            }
+            GroupInfo group = await client.Cluster.DescribeAsync();
+            Report($"level {group.FeatureLevel} {group.PossibleFeatureLevel} {group.CanGoBack}");
+        }
+    }
+
+    /// <summary>One process leads. The others keep a standby wait open across restarts and the confirmation.</summary>
+    private async Task LeadAsync(CancellationToken stopping)
+    {
+        try
+        {
+            await using LeadershipHandle leadership = await client.Elections.CampaignAsync("mixed/leader", id, cancellationToken: stopping);
+            Report($"leads");
+            await HoldAsync(leadership, async () =>
+                await Task.Delay(System.Threading.Timeout.Infinite, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing));
+        }
+        catch (OperationCanceledException e) when (e.CancellationToken == stopping)
+        {
+            // The process stops while it is still on standby.
+        }
+    }
+
+    private async Task WorkAsync(CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested)
+        {
+            await IncrementAsync();
+            await WriteThenReadAsync();
+            await ReenterAsync();
+            await CancelWaitAsync();
+            await using (SemaphoreHandle permit = await client.Semaphores.AcquireAsync("mixed/permit", limit: 1, options: Timeout, cancellationToken: default))
+                await HoldAsync(permit);
+            Report($"round");
+            await Task.Delay(Random.Shared.Next(200), CancellationToken.None);
+        }
+    }
+
+    /// <summary>A lost write or a second holder makes two processes report the same value.</summary>
+    private async Task IncrementAsync()
+    {
+        await using LockHandle held = await client.Locks.AcquireAsync(Counter, Timeout);
+        await HoldAsync(held, async () =>
+        {
+            long next = 1 + long.Parse((await client.Configuration.GetAsync(Counter))?.GetString() ?? "0", CultureInfo.InvariantCulture);
+            await client.Configuration.PutAsync(Counter, next.ToString(CultureInfo.InvariantCulture));
+            Report($"wrote {next}");
+        });
+    }
+
+    private async Task WriteThenReadAsync()
+    {
+        await using ReaderWriterLockHandle held = await client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(Document, Timeout);
+        await HoldAsync(held);
+        await held.UpgradeAsync(Timeout);
+        await HoldAsync(held);
+        await held.DowngradeAsync();
+        await HoldAsync(held);
+    }
+
+    private async Task ReenterAsync()
+    {
+        AcquireOptions reentrant = new() { Wait = Timeout, IsReentrant = true };
+        await using ReaderWriterLockHandle outer = await client.ReaderWriterLocks.AcquireReadLockAsync(Document, reentrant);
+        await HoldAsync(outer, async () => await (await client.ReaderWriterLocks.AcquireReadLockAsync(Document, reentrant)).DisposeAsync());
+        await HoldAsync(outer);
+    }
+
+    /// <summary>A canceled wait that leaves a grant behind blocks every process.</summary>
+    private async Task CancelWaitAsync()
+    {
+        using CancellationTokenSource soon = new(Random.Shared.Next(10));
+        try
+        {
+            await using LockHandle held = await client.Locks.AcquireAsync(Counter, Timeout, soon.Token);
+            await HoldAsync(held);
+        }
+        catch (OperationCanceledException e) when (e.CancellationToken == soon.Token)
+        {
+            // The cancellation came before the grant.
+        }
+    }
+
+    /// <summary>Reports an interval in which the handle was held. All processes share the monotonic clock.</summary>
+    private static async Task HoldAsync(HoldingHandle held, Func<Task>? work = null)
+    {
+        long from = Stopwatch.GetTimestamp();
+        await (work?.Invoke() ?? Task.Delay(2));
+        long to = Stopwatch.GetTimestamp();
+        held.ThrowIfLost();
+        Report($"held {held.Name} {held is ReaderWriterLockHandle { IsShared: true }} {held.FencingToken} {from} {to}");
+    }
+
+    private static void Report(FormattableString line) => Console.WriteLine(FormattableString.Invariant(line));
+}

@@ -1,0 +1,133 @@
+using Coordinator.InApplication;
+using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Orleans;
+using Coordinator.Tests.Postgres;
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.Upgrade;
+
+/// <summary>
+/// The previous release and this build in one cluster under load. Each test replaces all processes with this build,
+/// goes back, upgrades again, confirms the upgrade, and restarts one process at the new feature level.
+/// </summary>
+[Collection(SiloProcessesOfTwoReleases.Name)]
+[Trait("Category", "Long")]
+[Trait("Category", "Processes")]
+public sealed class PreviousReleaseTests(ITestOutputHelper output)
+{
+    private static readonly bool[] PassGoesBack = [false, true, false];
+
+    [UpgradeFact]
+    public async Task Cluster_servers_upgrade_and_go_back_under_load_from_old_and_new_clients()
+    {
+        RunningCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
+        try
+        {
+            await cluster.InitializeAsync();
+            await ReplaceServersAsync(cluster.Urls, async (silo, program) =>
+            {
+                cluster.ProgramFolder = program;
+                await cluster.Silo(silo).StopAsync();
+                cluster.Start(silo);
+                await cluster.AwaitAllAsync();
+                await RollingUpgradeTests.LeadAsync(cluster, silo);
+            });
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    }
+
+    [UpgradeFact]
+    public async Task Orleans_servers_upgrade_and_go_back_under_load_from_old_and_new_clients()
+    {
+        OrleansCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
+        try
+        {
+            await cluster.InitializeAsync();
+            await ReplaceServersAsync(cluster.Urls, async (silo, program) =>
+            {
+                cluster.ProgramFolder = program;
+                await cluster.Silo(silo).StopAsync();
+                cluster.Start(silo);
+                await cluster.UntilSpreadAsync(3);
+            });
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    }
+
+    [UpgradeFact]
+    public Task Directly_connected_instances_upgrade_and_go_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
+
+    [UpgradeFact]
+    public Task Instances_connected_through_the_database_upgrade_and_go_back_under_load() => ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
+
+    /// <param name="replace">Restarts a server from a program folder and waits until the cluster is complete.</param>
+    private async Task ReplaceServersAsync(string[] urls, Func<int, string, Task> replace)
+    {
+        string previous = await EarlierProgram.PreviousRelease.FolderAsync();
+        using MixedLoad load = new(await EarlierProgram.PreviousRelease.LoadProgramAsync());
+        // The first client wins the election. An old and a new client wait on standby until after the confirmation.
+        LoadProcess leader = load.Start(isPrevious: true, ["client", .. urls]);
+        await leader.UntilAsync(() => leader.IsLeader, "won the election");
+        load.Start(isPrevious: true, ["client", .. urls.Reverse()]);
+        load.Start(isPrevious: false, ["client", .. urls]);
+        await load.ProgressAsync();
+
+        foreach (bool goesBack in PassGoesBack)
+        {
+            for (int silo = 0; silo < urls.Length; silo++)
+            {
+                await replace(silo, goesBack ? previous : SiloProcess.ProgramFolder);
+                await load.ProgressAsync();
+            }
+            await load.AssertUnconfirmedAsync(isPrevious: goesBack);
+        }
+        await load.ConfirmUpgradeAsync();
+        await replace(0, SiloProcess.ProgramFolder);
+        output.WriteLine(await load.EndAsync());
+    }
+
+    private async Task ReplaceInstancesAsync(InstanceConnections connections)
+    {
+        const int Instances = 2;
+        string previous = await EarlierProgram.PreviousRelease.LoadProgramAsync();
+        using SiloHome home = new();
+        PostgresServer server = new();
+        await server.InitializeAsync();
+        try
+        {
+            string[] args = ["instance", server.ConnectionString(await server.CreateDatabaseAsync()), $"{connections}", home.Folder];
+            using MixedLoad load = new(previous);
+            for (int i = 0; i < Instances; i++)
+                load.Start(isPrevious: true, args);
+            await load.ProgressAsync();
+
+            foreach (bool goesBack in PassGoesBack)
+            {
+                for (int i = 0; i < Instances; i++)
+                    await ReplaceOldestAsync(goesBack);
+                await load.AssertUnconfirmedAsync(isPrevious: goesBack);
+            }
+            await load.ConfirmUpgradeAsync();
+            await ReplaceOldestAsync(isPrevious: false);
+            output.WriteLine(await load.EndAsync());
+
+            // As in a rolling deployment, the replacement serves before the oldest instance stops.
+            async Task ReplaceOldestAsync(bool isPrevious)
+            {
+                await load.Start(isPrevious, args).ProgressAsync();
+                await load.StopAsync(load.Running[0]);
+                await load.ProgressAsync();
+            }
+        }
+        finally
+        {
+            await server.DisposeAsync();
+        }
+    }
+}
