@@ -37,7 +37,9 @@ public sealed record AcquireOptions
     /// their holder dies. So what is to be done once is not done again by instances that come to it a little later. Needs a cluster whose
     /// upgrade to level 10 is confirmed; not together with <see cref="IsReentrant"/> or <see cref="KeepAfterRelease"/>.
     /// </summary>
-    /// <remarks>Time in which the cluster is down or has no leader does not count, so an outage extends the period.</remarks>
+    /// <remarks>
+    /// Time in which the cluster is down or has no leader does not count, so an outage extends the period.
+    /// </remarks>
     /// <example><code>
     /// await using LockHandle? job = await client.Locks.TryAcquireAsync("jobs/nightly", new() { AtLeastFor = TimeSpan.FromMinutes(10) });
     /// </code></example>

@@ -20,7 +20,9 @@ public sealed class ReplicaEffects
     /// (rule 6). Null: not needed.</summary>
     public long? ReadEpoch { get; internal set; }
 
-    /// <summary>Chunks to write, unfenced; back through <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.</summary>
+    /// <summary>
+    /// Chunks to write, unfenced; back through <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.
+    /// </summary>
     public SnapshotBytes? WriteSnapshot { get; internal set; }
 
     /// <summary>Activate again, conditionally (rule 4), retrying while the database is away; back through

@@ -358,7 +358,9 @@ public sealed class ReplicaMachine
             _epochs.ReadFailed();
     }
 
-    /// <summary>Reports whether a snapshot's chunks are durable. This overload serializes the snapshot again to get its size.</summary>
+    /// <summary>
+    /// Reports whether a snapshot's chunks are durable. This overload serializes the snapshot again to get its size.
+    /// </summary>
     public void SnapshotWritten(long epoch, long id, bool durable) =>
         SnapshotWritten(epoch, id, durable && Service == ServiceState.Running ? _replica.Activation.Snapshots.CountBytesBeingWritten() : null);
 

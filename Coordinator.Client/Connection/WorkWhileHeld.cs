@@ -1,10 +1,14 @@
 namespace Coordinator.Client.Connection;
 
-/// <summary>Runs work under a grant. The work starts only while the grant is held, and never succeeds after a loss.</summary>
+/// <summary>
+/// Runs work under a grant. The work starts only while the grant is held, and never succeeds after a loss.
+/// </summary>
 internal static class WorkWhileHeld
 {
     /// <param name="isHeld">Checks the clocks, and cancels <paramref name="lost"/> if the deadline has passed.</param>
-    /// <exception cref="LockLostException">The grant was not held at the start, or was lost before the work ended.</exception>
+    /// <exception cref="LockLostException">
+    /// The grant was not held at the start, or was lost before the work ended.
+    /// </exception>
     public static async Task RunAsync(
         string name, Func<CancellationToken, Task> work, Func<bool> isHeld, CancellationToken lost, CancellationToken cancellationToken)
     {

@@ -30,7 +30,9 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     /// </summary>
     public bool IsHalfLeft(ClientInstant sent, TimeSpan maxHold) => clock.Now.Since(sent) <= options.HoldValidity(maxHold) / 2;
 
-    /// <summary>Applies a measurement. A deadline that the caller already has is certain too, so it never moves back.</summary>
+    /// <summary>
+    /// Applies a measurement. A deadline that the caller already has is certain too, so it never moves back.
+    /// </summary>
     public void SetMeasured(Holding holding, ClientInstant from, TimeSpan remaining)
     {
         // After a jump of the wall clock, only the measurement is certain.

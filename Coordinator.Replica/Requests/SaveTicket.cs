@@ -18,7 +18,9 @@ public readonly record struct SaveOutcome(ErrorCode Error, string Message, Saved
 public sealed record SavedState(
     Guid ClusterId, int Group, long Revision, long LogTimeUs, int FeatureLevel, Snapshot Snapshot)
 {
-    /// <summary>Creates an instance from a serialized snapshot. The membership of <see cref="Snapshot"/> is empty.</summary>
+    /// <summary>
+    /// Creates an instance from a serialized snapshot. The membership of <see cref="Snapshot"/> is empty.
+    /// </summary>
     public SavedState(Guid ClusterId, int Group, long Index, Term Term, long Revision, long LogTimeUs, int FeatureLevel, ReadOnlyMemory<byte> Bytes)
         : this(ClusterId, Group, Revision, LogTimeUs, FeatureLevel, new Snapshot(Index, Term, new ConfState(), Bytes))
     {

@@ -8,7 +8,9 @@ public sealed partial class CoordinationState
 {
     private static readonly CommandResult Nothing = new();
 
-    /// <summary>Applies the entry after <see cref="AppliedIndex"/>, with the time of day that the command carries.</summary>
+    /// <summary>
+    /// Applies the entry after <see cref="AppliedIndex"/>, with the time of day that the command carries.
+    /// </summary>
     public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ApplyEffects effects) =>
         Apply(index, term, stampUs, command, change: null, effects, unixMs: null);
 

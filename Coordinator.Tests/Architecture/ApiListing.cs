@@ -19,7 +19,9 @@ internal static class ApiListing
     /// <summary>The facts to record for a release.</summary>
     public static IEnumerable<ApiFact> Declared(Assembly assembly) => Facts(assembly, BindingFlags.DeclaredOnly);
 
-    /// <summary>The facts that the assembly satisfies, including inherited members and weaker forms of each member.</summary>
+    /// <summary>
+    /// The facts that the assembly satisfies, including inherited members and weaker forms of each member.
+    /// </summary>
     public static IEnumerable<ApiFact> Satisfied(Assembly assembly) =>
         from fact in Facts(assembly, BindingFlags.FlattenHierarchy)
         from text in (string[])[fact.Text, fact.Text.Replace("virtual ", "", StringComparison.Ordinal)]
@@ -63,7 +65,9 @@ internal static class ApiListing
             yield return $": {Name(implemented)}";
     }
 
-    /// <summary>Returns null for a member that is not visible, or that the compiler or protoc adds to every such type.</summary>
+    /// <summary>
+    /// Returns null for a member that is not visible, or that the compiler or protoc adds to every such type.
+    /// </summary>
     private static string? Describe(MemberInfo member, BindingFlags scope) => member switch
     {
         _ when IsMessage(member.DeclaringType!) => member is PropertyInfo { GetMethod: { IsPublic: true, IsStatic: false } } field
@@ -74,7 +78,8 @@ internal static class ApiListing
             $"{Modifiers(method)}{Name(method.ReturnType)} {method.Name}{Arguments(method.GetGenericArguments())}({Parameters(method)})"
             + (method.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) ? " init" : ""),
         FieldInfo { IsLiteral: true, DeclaringType.IsEnum: true } value => $"{value.Name} = {value.GetRawConstantValue()}",
-        FieldInfo { IsSpecialName: false } field when field.IsPublic || field.IsFamily => $"{(field.IsStatic ? "static " : "")}{Name(field.FieldType)} {field.Name}",
+        FieldInfo { IsSpecialName: false } field when field.IsPublic || field.IsFamily =>
+            $"{(field.IsStatic ? "static " : "")}{Name(field.FieldType)} {field.Name}",
         _ => null,
     };
 

@@ -33,7 +33,9 @@ internal sealed class EarlierProgram
 
     public static EarlierProgram FirstRelease { get; } = new("d1c40026f0cff7a0502a32538fe16d9858c1e132", PrepareFirstReleaseAsync);
 
-    /// <summary>The release that an unconfirmed upgrade can go back to. Its build includes <see cref="LoadProgram"/>.</summary>
+    /// <summary>
+    /// The release that an unconfirmed upgrade can go back to. Its build includes <see cref="LoadProgram"/>.
+    /// </summary>
     public static EarlierProgram PreviousRelease { get; } = new("c987366eab88413c2a268c4cfe0f63d99649c707", AddLoadProjectAsync);
 
     /// <summary>Why the release cannot be built, or null if it can.</summary>
@@ -100,7 +102,9 @@ internal sealed class EarlierProgram
         return [Path.Combine(source, "Coordinator.Silo"), "-p:Orleans=true"];
     }
 
-    /// <summary>The project references the server, so one build produces the server, the client and the instance.</summary>
+    /// <summary>
+    /// The project references the server, so one build produces the server, the client and the instance.
+    /// </summary>
     private static async Task<string[]> AddLoadProjectAsync(string source)
     {
         string project = Directory.CreateDirectory(Path.Combine(source, LoadProject)).FullName;

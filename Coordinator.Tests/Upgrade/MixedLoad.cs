@@ -29,7 +29,9 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
     }
 
     /// <summary>Asserts that no process has raised the feature level, so that going back is still possible.</summary>
-    /// <param name="isPrevious">Whether the previous release serves. Its CanGoBack refers to an even earlier release.</param>
+    /// <param name="isPrevious">
+    /// Whether the previous release serves. Its CanGoBack refers to an even earlier release.
+    /// </param>
     public async Task AssertUnconfirmedAsync(bool isPrevious)
     {
         (int level, _, bool canGoBack) = await _running[^1].RunAsync("describe");
@@ -67,7 +69,9 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
 
     public void Dispose() => _all.ForEach(process => process.Dispose());
 
-    /// <summary>An exclusive interval overlaps no other interval of its name, and has a higher token than all earlier ones.</summary>
+    /// <summary>
+    /// An exclusive interval overlaps no other interval of its name, and has a higher token than all earlier ones.
+    /// </summary>
     internal static IEnumerable<string> Violations(IEnumerable<HeldInterval> intervals) =>
         from name in intervals.GroupBy(interval => interval.Name)
         let ordered = name.OrderBy(interval => interval.From).ToArray()

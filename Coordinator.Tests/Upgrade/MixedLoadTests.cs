@@ -1,6 +1,8 @@
 namespace Coordinator.Tests.Upgrade;
 
-/// <summary>The check behind <see cref="PreviousReleaseTests"/> finds the violations that it is meant to find.</summary>
+/// <summary>
+/// The check behind <see cref="PreviousReleaseTests"/> finds the violations that it is meant to find.
+/// </summary>
 public sealed class MixedLoadTests
 {
     [Theory]
