@@ -3,6 +3,7 @@ using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
 using Xunit.Abstractions;
+using Xunit.Sdk;
 
 namespace Coordinator.Tests.Upgrade;
 
@@ -53,6 +54,12 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
                 cluster.Start(silo);
                 await cluster.UntilSpreadAsync(3);
             });
+        }
+        catch (XunitException)
+        {
+            foreach (int silo in OrleansCluster.All)
+                output.WriteLine($"Log of server {silo}:\n{cluster.Silo(silo).Output}");
+            throw;
         }
         finally
         {
