@@ -23,6 +23,7 @@ namespace Coordinator.Grains.Orleans;
 internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
 {
     private readonly PartAssembler _parts = new();
+    private readonly TaskCompletionSource _moving = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private OrleansGroup? _group;
     private HostedPeer? _peer;
 
@@ -39,7 +40,11 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
         _peer = group.StartHosting(
             key,
             why => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why)),
-            to => context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to }));
+            to =>
+            {
+                context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to });
+                _moving.TrySetResult();
+            });
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
     }
@@ -67,9 +72,14 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
         // Outside the grain's scheduler: many requests may wait here at the same time.
-        ForwardedAnswer answer = await silo.Forwarded.ServeAsync(
+        Task<ForwardedAnswer> answer = silo.Forwarded.ServeAsync(
             parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, abandoned), abandoned));
-        return answer.ToByteArray();
+        // Orleans moves a grain only after its calls have ended. A request that another peer of this silo serves can
+        // wait without limit, such as a standby candidate. Its caller repeats it, as after any lost call (rule 15).
+        await Task.WhenAny(answer, _moving.Task);
+        return (answer.IsCompleted
+            ? await answer
+            : ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another silo while the request was open.")).ToByteArray();
     }
 
     /// <summary>
