@@ -17,14 +17,15 @@ namespace Coordinator.Tests.Upgrade;
 /// <see cref="EarlierProgram"/> also compiles this file against the previous release. The file must therefore use
 /// only the public API of that release, and no other file of the tests.
 /// </remarks>
-internal sealed class LoadProgram(CoordinatorClient client, string id)
+internal sealed class LoadProgram(CoordinatorClient client, string id, bool polls)
 {
     private const string Counter = "mixed/counter";
     private const string Document = "mixed/document";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <param name="args">
-    /// <c>ID client URL...</c>, or <c>ID instance CONNECTION_STRING CONNECTIONS DATA_FOLDER</c>.
+    /// <c>ID client URL...</c>, <c>ID polling-client URL...</c>, or
+    /// <c>ID instance CONNECTION_STRING CONNECTIONS DATA_FOLDER</c>. A polling client limits each standby wait to 2 s.
     /// </param>
     public static async Task RunAsync(string[] args)
     {
@@ -48,7 +49,7 @@ internal sealed class LoadProgram(CoordinatorClient client, string id)
         }
         using IHost host = builder.Build();
         await host.StartAsync();
-        await new LoadProgram(host.Services.GetRequiredService<CoordinatorClient>(), args[0]).RunAsync();
+        await new LoadProgram(host.Services.GetRequiredService<CoordinatorClient>(), args[0], args[1] == "polling-client").RunAsync();
         await host.StopAsync();
     }
 
@@ -87,7 +88,11 @@ internal sealed class LoadProgram(CoordinatorClient client, string id)
     {
         try
         {
-            await using LeadershipHandle leadership = await client.Elections.CampaignAsync("mixed/leader", id, cancellationToken: stopping);
+            TimeSpan wait = polls ? TimeSpan.FromSeconds(2) : System.Threading.Timeout.InfiniteTimeSpan;
+            LeadershipHandle? elected = null;
+            while (elected is null)
+                elected = await client.Elections.TryCampaignAsync("mixed/leader", id, wait, stopping);
+            await using LeadershipHandle leadership = elected;
             Report($"leads");
             await HoldAsync(leadership, async () =>
                 await Task.Delay(System.Threading.Timeout.Infinite, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing));

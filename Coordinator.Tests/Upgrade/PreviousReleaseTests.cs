@@ -25,7 +25,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
         try
         {
             await cluster.InitializeAsync();
-            await ReplaceServersAsync(cluster.Urls, async (silo, program) =>
+            await ReplaceServersAsync("client", cluster.Urls, async (silo, program) =>
             {
                 cluster.ProgramFolder = program;
                 await cluster.Silo(silo).StopAsync();
@@ -47,7 +47,8 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
         try
         {
             await cluster.InitializeAsync();
-            await ReplaceServersAsync(cluster.Urls, async (silo, program) =>
+            // The previous release cannot move a peer while an unlimited wait is open on that peer's grain.
+            await ReplaceServersAsync("polling-client", cluster.Urls, async (silo, program) =>
             {
                 cluster.ProgramFolder = program;
                 await cluster.Silo(silo).StopAsync();
@@ -74,15 +75,15 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     public Task Instances_connected_through_the_database_upgrade_and_go_back_under_load() => ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
 
     /// <param name="replace">Restarts a server from a program folder and waits until the cluster is complete.</param>
-    private async Task ReplaceServersAsync(string[] urls, Func<int, string, Task> replace)
+    private async Task ReplaceServersAsync(string client, string[] urls, Func<int, string, Task> replace)
     {
         string previous = await EarlierProgram.PreviousRelease.FolderAsync();
         using MixedLoad load = new(await EarlierProgram.PreviousRelease.LoadProgramAsync());
         // The first client wins the election. An old and a new client wait on standby until after the confirmation.
-        LoadProcess leader = load.Start(isPrevious: true, ["client", .. urls]);
+        LoadProcess leader = load.Start(isPrevious: true, [client, .. urls]);
         await leader.UntilAsync(() => leader.IsLeader, "won the election");
-        load.Start(isPrevious: true, ["client", .. urls.Reverse()]);
-        load.Start(isPrevious: false, ["client", .. urls]);
+        load.Start(isPrevious: true, [client, .. urls.Reverse()]);
+        load.Start(isPrevious: false, [client, .. urls]);
         await load.ProgressAsync();
 
         foreach (bool goesBack in PassGoesBack)
