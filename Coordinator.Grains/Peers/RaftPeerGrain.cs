@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 using Google.Protobuf;
@@ -20,10 +21,11 @@ namespace Coordinator.Grains.Orleans;
 [GrainType(PeerStorageLocations.GrainTypeName)]
 [GrainDirectory(OrleansGroups.ProviderName)]
 [PeerPlacement]
+[SuppressMessage("Reliability", "CA1001", Justification = "The token source has no timer or wait handle.")]
 internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
 {
     private readonly PartAssembler _parts = new();
-    private readonly TaskCompletionSource _moving = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _moving = new();
     private OrleansGroup? _group;
     private HostedPeer? _peer;
 
@@ -43,7 +45,7 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
             to =>
             {
                 context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to });
-                _moving.TrySetResult();
+                _moving.Cancel();
             });
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
@@ -71,15 +73,21 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     public async Task<byte[]> AskAsync(byte[] request, CancellationToken abandoned)
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
-        // Outside the grain's scheduler: many requests may wait here at the same time.
-        Task<ForwardedAnswer> answer = silo.Forwarded.ServeAsync(
-            parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, abandoned), abandoned));
-        // Orleans moves a grain only after its calls have ended. A request that another peer of this silo serves can
-        // wait without limit, such as a standby candidate. Its caller repeats it, as after any lost call (rule 15).
-        await Task.WhenAny(answer, _moving.Task);
-        return (answer.IsCompleted
-            ? await answer
-            : ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another silo while the request was open.")).ToByteArray();
+        // Orleans moves a grain only after its calls have ended, and a request that another peer of this silo serves can
+        // wait without limit, such as a standby candidate.
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _moving.Token);
+        CancellationToken token = ended.Token;
+        try
+        {
+            // Outside the grain's scheduler: many requests may wait here at the same time.
+            ForwardedAnswer answer = await silo.Forwarded.ServeAsync(
+                parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, token), token));
+            return answer.ToByteArray();
+        }
+        catch (OperationCanceledException) when (_moving.IsCancellationRequested)
+        {
+            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another server while the request was open.").ToByteArray();
+        }
     }
 
     /// <summary>

@@ -75,18 +75,12 @@ public static class FeatureLevels
     public const int LogBatches = 10;
 
     /// <summary>
-    /// A waiting acquire occupies no place in its session's request window, and a command on a grant is checked against
-    /// that grant's token.
-    /// </summary>
-    public const int DetachedWaits = 11;
-
-    /// <summary>
     /// Other requests can pass a waiting request for several resources, which therefore causes no deadlock (rule 20).
     /// </summary>
     public const int YieldingReservations = 11;
 
     /// <summary>The highest that this program knows.</summary>
-    public const int Known = DetachedWaits;
+    public const int Known = YieldingReservations;
 
     /// <summary>
     /// What the release before this one knows: it serves a group up to there, and a database that has taken no step of a

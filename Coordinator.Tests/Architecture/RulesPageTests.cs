@@ -15,7 +15,7 @@ public sealed partial class RulesPageTests
     private static readonly int[] Rules = [.. Heading().Matches(Page).Select(match => Number(match.Groups[1].Value))];
 
     [Fact]
-    public void The_rules_are_numbered_without_a_gap() => Assert.Equal(Enumerable.Range(1, 29), Rules);
+    public void The_rules_are_numbered_without_a_gap() => Assert.Equal(Enumerable.Range(1, 30), Rules);
 
     [Fact]
     public void Every_rule_that_code_or_a_page_cites_is_on_the_page()
