@@ -93,7 +93,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <summary>Nothing was done under it: released, it is free at once, however long it was to be held at least.</summary>
     internal void LeaveUnused() => Holding.IsHandedOut = false;
 
-    private protected bool IsReleased => _release is { IsValueCreated: true };
+    private protected bool HasReleaseStarted => _release is { IsValueCreated: true };
 
     internal ClientRuntime Runtime { get; }
 

@@ -77,7 +77,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     // The grant of a kept lock outlives this handle, and may belong to another caller by now.
     private void ThrowIfReleased()
     {
-        if (IsReleased)
+        if (HasReleaseStarted)
             throw Refusal.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
     }
 }
