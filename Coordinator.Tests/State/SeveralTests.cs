@@ -113,6 +113,23 @@ public sealed class SeveralTests
         }
     }
 
+    // The state hash covers this order, so it must be the order of the builds that know no yields.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(Group.Second)]
+    public void A_yield_does_not_change_the_order_of_grants_before_the_upgrade_is_confirmed(long stampUs)
+    {
+        Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KnownBefore));
+        (long holder, long several, long single) = (group.Create(), group.Create(), group.Create());
+        group.Acquire(holder, Several("m", new AlsoAcquire { Name = "z" }));
+        group.Acquire(several, Several("a", Group.Unbounded, new AlsoAcquire { Name = "z" }));
+        group.Acquire(single, "m", Group.Unbounded);
+
+        group.Apply(new Command { SessionId = holder, EndSession = new EndSession() }, stampUs);
+
+        Assert.Equal([single, several], group.Effects.WaitsEnded.Select(ended => ended.SessionId));
+    }
+
     [Fact]
     public void A_wait_behind_a_request_for_several_is_not_a_deadlock()
     {

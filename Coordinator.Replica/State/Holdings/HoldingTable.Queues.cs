@@ -68,6 +68,10 @@ internal sealed partial class HoldingTable
         due.Remove(reservation);
         reservation.Yield(context);
         Schedule(reservation);
+        // Touching a resource can change the order of this entry's grants. The state hash covers that order, and
+        // replicas of earlier builds do not yield.
+        if (context.Level < FeatureLevels.YieldingReservations)
+            return;
         foreach (ClaimPart part in reservation.Claim.Parts)
             Touch(part.Resource);
     }
