@@ -108,8 +108,9 @@ internal sealed partial class Holdings
     /// <summary>It waits no more among this client's own; who stood behind it may be served.</summary>
     private void StopLocalWait(AcquireOperation acquire)
     {
+        bool wasBlocking = !_queues.CanBePassed(acquire);
         _queues.Leave(acquire);
-        Serve(acquire.Queues);
+        ServeAfterWaiter(acquire, wasBlocking);
         UpdateQuorumCheck();
     }
 
@@ -118,11 +119,24 @@ internal sealed partial class Holdings
     /// </summary>
     private void EndLocalWait(AcquireOperation acquire)
     {
+        bool wasBlocking = !_queues.CanBePassed(acquire);
         _queues.Leave(acquire);
         (acquire.IsTrying, acquire.IsLongAt, acquire.YieldAt) = (true, TimeSpan.MaxValue, TimeSpan.MaxValue);
         acquire.GiveUpAt = UnsentEnd(acquire);
         BeginTry(acquire);
-        Serve(acquire.Queues);
+        ServeAfterWaiter(acquire, wasBlocking);
+    }
+
+    // Serving a queue can examine all of its waiters, which is needless if they were free to pass the one that left.
+    private void ServeAfterWaiter(AcquireOperation waiter, bool wasBlocking)
+    {
+        foreach (LocalQueue queue in waiter.Queues)
+        {
+            if (wasBlocking)
+                Serve(queue);
+            else
+                _queues.RemoveIfIdle(queue);
+        }
     }
 
     /// <summary>It occupies nothing any more.</summary>

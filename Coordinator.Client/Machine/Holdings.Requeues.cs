@@ -83,10 +83,16 @@ internal sealed partial class Holdings
         if (isSeveral)
             ScheduleYield(acquire);
         open.Arm(acquire);
-        if (acquire.IsInLocalQueue)
+        if (acquire.SlotPlace is not null)
         {
             _queues.StopWaitingForSlot(acquire);
             Serve(acquire.Queues);
+        }
+        else if (acquire.IsInLocalQueue)
+        {
+            // Serving a queue can examine all of its waiters, so only the first waiter does it. Every later request
+            // for several locks can be passed at any time.
+            Serve([.. acquire.Queues.Where(queue => queue.Waiting.First?.Value == acquire)]);
         }
         // A session waits for a lock only once, so the request has to leave the server before another caller can pass.
         else if (isSeveral && link.IsReady && acquire is { Session: not null, Cancel: null, HasWaitSlot: true } && BlocksLocalWaiter(acquire))

@@ -71,6 +71,16 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         && (!NeedsSlot(acquire) || HasSlotFor(acquire) || (acquire.SlotPlace is null && !IsAdditionalWait(acquire)))
         && acquire.Queues.All(queue => PassesWaiters(queue, acquire));
 
+    /// <summary>
+    /// Returns whether the waiter requests several locks and does not reserve them now. The client cannot distinguish
+    /// its tasks, so every caller passes a waiter that is blocked by an earlier caller.
+    /// </summary>
+    public bool CanBePassed(AcquireOperation waiter) => waiter.Request.Names.Count > 1
+        && (clock.Monotonic - waiter.ArrivedAt < ReservationDelay || waiter.YieldedAt == clock.Monotonic
+            || waiter.Places.Exists(place => place.Previous is not null)
+            || waiter.Queues.Any(queue => queue.Acquires.Exists(other => other.Arrival < waiter.Arrival)
+                || (queue.IsInUse && queue.Holdings.Exists(held => held.Arrival < waiter.Arrival))));
+
     /// <summary>Removes and returns the first waiter of the queue that can go to the cluster now.</summary>
     public AcquireOperation? TakeNext(LocalQueue queue)
     {
@@ -196,14 +206,4 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         acquire.Upgrades is not null || (acquire.Request.IsReentrant && queue.Holdings.Count > 0)
         || acquire is { IsTrying: true, Request.IsCounted: true }
         || queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.LetsJoin(acquire, ahead));
-
-    /// <summary>
-    /// Returns whether the waiter requests several locks and does not reserve them now. The client cannot distinguish
-    /// its tasks, so every caller passes a waiter that is blocked by an earlier caller.
-    /// </summary>
-    private bool CanBePassed(AcquireOperation waiter) => waiter.Request.Names.Count > 1
-        && (clock.Monotonic - waiter.ArrivedAt < ReservationDelay || waiter.YieldedAt == clock.Monotonic
-            || waiter.Places.Exists(place => place.Previous is not null)
-            || waiter.Queues.Any(queue => queue.Acquires.Exists(other => other.Arrival < waiter.Arrival)
-                || (queue.IsInUse && queue.Holdings.Exists(held => held.Arrival < waiter.Arrival))));
 }

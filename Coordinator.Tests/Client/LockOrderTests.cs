@@ -102,6 +102,33 @@ public sealed class LockOrderTests
         }
     }
 
+    [Theory]
+    [InlineData("yield")]
+    [InlineData("cancel")]
+    [InlineData("expire")]
+    public void The_cost_for_each_waiter_does_not_grow_with_the_number_of_waiters(string action)
+    {
+        Assert.InRange(BytesPerWaiter(400), 0, 2 * BytesPerWaiter(50));
+
+        // Each waiter that the client examines causes an allocation, and allocations do not depend on the load.
+        long BytesPerWaiter(int count)
+        {
+            MachinesOnState cluster = new(FeatureLevels.Known);
+            MachineHost client = LocalQueueTests.Connect(cluster);
+            LocalQueueTests.Take(cluster, client, new AcquireRequest { Names = ["held"] });
+            TimeSpan wait = action == "expire" ? Step : Timeout.InfiniteTimeSpan;
+            List<AcquireOperation> waiters =
+                [.. Enumerable.Range(0, count).Select(i => new AcquireOperation(new AcquireRequest { Names = [$"own/{i}", "free", "held"] }, wait))];
+            waiters.ForEach(waiter => cluster.Submit(client, waiter));
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            if (action == "cancel")
+                waiters.ForEach(waiter => client.Cancel(waiter));
+            else
+                cluster.Pass(TimeSpan.FromSeconds(1));
+            return (GC.GetAllocatedBytesForCurrentThread() - before) / count;
+        }
+    }
+
     private Holding Take(int client, string name) => LocalQueueTests.Take(_cluster, _clients[client], new AcquireRequest { Names = [name] });
 
     private object Ask(int client, params string[] names) =>
