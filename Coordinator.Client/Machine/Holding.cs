@@ -31,6 +31,9 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     /// <summary>The <see cref="AcquireOperation.Arrival"/> of the acquire that uses the lock.</summary>
     public long Arrival { get; set; }
 
+    /// <summary>Whether this is a reentry that has no end of its own at the server (below feature level 10).</summary>
+    public bool EndsWithGrant { get; set; }
+
     long ITimed.Id => RequestId;
 
     TimeSpan ITimed.Due { get; set; }

@@ -34,7 +34,10 @@ internal sealed partial class Holdings
 
     private void BeginCancel(AcquireOperation acquire, bool releaseIfGranted)
     {
-        acquire.Cancel = new CancelOperation(acquire, releaseIfGranted) { Id = open.NewId() };
+        // Below feature level 9, a cancel that releases also ends the holds of the tries that joined this acquire. The
+        // client therefore receives such a grant and then releases only its own hold.
+        bool isJoined = acquire is { Joins: null, Upgrades: null, Request.IsCounted: false, Queues: [{ OccupantCount: > 1 }] };
+        acquire.Cancel = new CancelOperation(acquire, releaseIfGranted && !isJoined) { Id = open.NewId() };
         open.Add(acquire.Cancel, acquire.Session!);
         open.Arm(acquire);
     }

@@ -149,6 +149,7 @@ internal sealed partial class Holdings
         if (isEntered && !result.OwnEnd)
         {
             // Below feature level 10 the maximum is that of the first entering.
+            holding.EndsWithGrant = true;
             if (maxHold > TimeSpan.Zero)
                 _deadlines.GiveBackAfter(holding, maxHold);
             _deadlines.Set(holding, joined?.Lifetime);
@@ -180,7 +181,9 @@ internal sealed partial class Holdings
         open.Close(mark);
         if (holding.Node is null)
             return;
-        if (holding.Unmeasured is not null && result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
+        // Below feature level 9, another reader's release can remove this entry's request id while the entry stays held.
+        // The query then shows whether the session still has the grant.
+        if (holding is { Unmeasured: not null, EndsWithGrant: false } && result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
             Lose(holding, "It was over before it was handed out.", isOverInLog: true);
             return;

@@ -84,6 +84,27 @@ public sealed class LocalQueueTests
     }
 
     [Theory]
+    [InlineData(FeatureLevels.GrantsHeldBack)]
+    [InlineData(FeatureLevels.Known)]
+    public void A_try_keeps_its_read_lock_when_the_acquire_that_it_joined_is_canceled(int level)
+    {
+        MachinesOnState cluster = new(level);
+        (MachineHost client, MachineHost other) = (Connect(cluster), Connect(cluster));
+        AcquireOperation canceled = new(Read, Forever);
+        client.Submit(canceled);
+        object reader = client.Submit(new AcquireOperation(Read, TimeSpan.Zero));
+        client.Cancel(canceled);
+        cluster.Run();
+        Holding read = Assert.IsType<Completion.Acquired>(client.Completed[reader]).Holding;
+
+        object writer = cluster.Submit(other, new AcquireOperation(Write, Forever));
+
+        Assert.DoesNotContain(writer, other.Completed.Keys);
+        cluster.Submit(client, new ReleaseOperation(read));
+        Assert.IsType<Completion.Acquired>(other.Completed[writer]);
+    }
+
+    [Theory]
     [InlineData(false, 0, 0)]
     [InlineData(true, 0, 0)]
     [InlineData(false, 60, 0)]
