@@ -57,8 +57,6 @@ public static partial class OrleansTables
 
         CREATE TABLE IF NOT EXISTS instance_key (hash bytea PRIMARY KEY, seen_at timestamptz NOT NULL DEFAULT now());
 
-        CREATE TABLE IF NOT EXISTS automatic_keys (one boolean PRIMARY KEY DEFAULT true CHECK (one), enabled boolean NOT NULL);
-
         CREATE TABLE IF NOT EXISTS instance_keeper (
             one      boolean PRIMARY KEY DEFAULT true CHECK (one),
             address  uuid,

@@ -74,13 +74,14 @@ internal sealed class OrleansHost : SiloHost
         string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore,
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
+        CoordinatorOptions secured;
         InstanceKeys? keys;
         try
         {
             // The silo needs its tables before it looks for the others; and a database that cannot be used is found out here.
             await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, options.Orleans!.DataSource);
             await OrleansTables.InstallAsync(tables, cancellationToken, loggers.CreateLogger("Coordinator"));
-            keys = await AutomaticKeys.OpenAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
+            (secured, keys) = await AutomaticKeys.SecureAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
         }
         catch (Exception e) when (ToStartupException(e, connectionString) is { } explained)
         {
@@ -88,7 +89,6 @@ internal sealed class OrleansHost : SiloHost
         }
         try
         {
-            CoordinatorOptions secured = keys is null ? options : AutomaticKeys.Apply(keys, options, loggers.CreateLogger("Coordinator"));
             OrleansHost host = await StartSiloAsync(connectionString, secured, certificate, url, restore, loggers, cancellationToken);
             (host._keys, keys) = (keys, null);
             serve(host);

@@ -12,24 +12,34 @@ namespace Coordinator.Silo.Orleans;
 /// </summary>
 internal static class AutomaticKeys
 {
-    /// <returns>The keys of this server, or null if the server does not use automatic keys.</returns>
+    /// <returns>The options to start the silo with, and its automatic keys if it uses them. The caller disposes the keys.</returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
-    public static async Task<InstanceKeys?> OpenAsync(
+    public static async Task<(CoordinatorOptions Options, InstanceKeys? Keys)> SecureAsync(
         NpgsqlDataSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {
         OrleansOptions orleans = options.Orleans!;
         // An in-application instance brings its own keys.
-        if (orleans.Secure is not null)
-            return null;
-        if (orleans.Tls == OrleansTlsMode.None && await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken))
-            return await InstanceKeys.OpenAsync(connectionString, orleans.DataSource, TimeProvider.System, cancellationToken);
-        if (options.OpenPortWarning is { } warning)
-            log.ToKnow(warning);
-        return null;
+        if (orleans.Secure is not null || orleans.Tls == OrleansTlsMode.Require)
+            return (options, null);
+        if (!await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken))
+        {
+            if (options.OpenPortWarning is { } warning)
+                log.ToKnow(warning);
+            return (options, null);
+        }
+        // Accept and Prefer would admit connections without a certificate.
+        if (orleans.Tls != OrleansTlsMode.None)
+        {
+            log.ToKnow($"This server uses Require instead of {orleans.Tls} for Coordinator:Orleans:Tls, because its cluster admits only "
+                + "authenticated connections. Set the option to Require on all servers.");
+            return (options with { Orleans = orleans with { Tls = OrleansTlsMode.Require } }, null);
+        }
+        InstanceKeys keys = await InstanceKeys.OpenAsync(connectionString, orleans.DataSource, TimeProvider.System, cancellationToken);
+        return (Apply(keys, options, log), keys);
     }
 
     /// <summary>Orleans clients have no keys, so remote ones are rejected unless AllowInsecure is set.</summary>
-    public static CoordinatorOptions Apply(InstanceKeys keys, CoordinatorOptions options, ILogger log)
+    private static CoordinatorOptions Apply(InstanceKeys keys, CoordinatorOptions options, ILogger log)
     {
         log.UsingAutomaticKeys();
         return options with
@@ -50,11 +60,14 @@ internal static class AutomaticKeys
     /// <returns>Whether the cluster uses automatic keys.</returns>
     internal static async Task<bool> DecideAsync(NpgsqlDataSource tables, bool wanted, CancellationToken cancellationToken)
     {
+        // Orleans ignores unknown keys in this table. A new table would block the restore of an earlier release's dump,
+        // because "pg_restore --clean" cannot drop a schema that contains a table missing from the dump.
         await using NpgsqlCommand decide = tables.CreateCommand(
             """
-            INSERT INTO automatic_keys AS stored (enabled) VALUES ($1 AND NOT EXISTS (SELECT FROM membership))
-            ON CONFLICT (one) DO UPDATE SET enabled = stored.enabled
-            RETURNING enabled
+            INSERT INTO OrleansQuery AS stored (QueryKey, QueryText)
+            VALUES ('CoordinatorAutomaticKeys', ($1 AND NOT EXISTS (SELECT FROM membership))::text)
+            ON CONFLICT (QueryKey) DO UPDATE SET QueryText = stored.QueryText
+            RETURNING QueryText::boolean
             """);
         decide.Parameters.Add(new NpgsqlParameter { Value = wanted });
         return await decide.ExecuteScalarAsync(cancellationToken) is true;

@@ -1,7 +1,10 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Npgsql;
 using Orleans.Configuration;
@@ -60,6 +63,47 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
 
         Assert.Equal(expected, await AutomaticKeys.DecideAsync(tables, wanted, CancellationToken.None));
         Assert.Equal(expected, await AutomaticKeys.DecideAsync(tables, !wanted, CancellationToken.None));
+    }
+
+    [Theory]
+    [InlineData("Accept", false, "Require")]
+    [InlineData("Prefer", false, "Require")]
+    [InlineData("Prefer", true, "Prefer")]
+    public async Task Only_an_existing_cluster_leaves_TLS_optional_on_an_open_port(string configured, bool clusterExists, string expected)
+    {
+        string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
+        await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
+        if (clusterExists)
+            await ExecuteAsync(connection, "INSERT INTO membership VALUES ('coordinator', 2)");
+        CoordinatorOptions defaults = OptionsReader.Read(new ConfigurationBuilder().Build());
+        CoordinatorOptions options = defaults with
+        {
+            OpenPortWarning = "The port is open.",
+            Orleans = defaults.Orleans! with { Tls = Enum.Parse<OrleansTlsMode>(configured) },
+        };
+
+        (CoordinatorOptions secured, InstanceKeys? keys) = await AutomaticKeys.SecureAsync(
+            tables, connectionString, options, NullLogger.Instance, CancellationToken.None);
+
+        Assert.Equal(expected, secured.Orleans!.Tls.ToString());
+        Assert.Null(keys);
+    }
+
+    /// <summary>An additional table makes "pg_restore --clean" fail for a dump of c987366e.</summary>
+    [Fact]
+    public async Task A_starting_server_creates_only_the_tables_of_the_last_release()
+    {
+        await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(await server.CreateDatabaseAsync()), application: null);
+        await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        await AutomaticKeys.DecideAsync(tables, wanted: true, CancellationToken.None);
+
+        await using NpgsqlCommand read = tables.CreateCommand(
+            "SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables WHERE schemaname = 'coordinator_orleans'");
+        Assert.Equal(
+            "activation grain_state instance_keeper instance_key instance_message member membership orleansquery peer_witness reminder",
+            await read.ExecuteScalarAsync());
     }
 
     [Fact]
