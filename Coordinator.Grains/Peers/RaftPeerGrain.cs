@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 using Google.Protobuf;
@@ -20,9 +21,11 @@ namespace Coordinator.Grains.Orleans;
 [GrainType(PeerStorageLocations.GrainTypeName)]
 [GrainDirectory(OrleansGroups.ProviderName)]
 [PeerPlacement]
+[SuppressMessage("Reliability", "CA1001", Justification = "The token source has no timer or wait handle.")]
 internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
 {
     private readonly PartAssembler _parts = new();
+    private readonly CancellationTokenSource _moving = new();
     private OrleansGroup? _group;
     private HostedPeer? _peer;
 
@@ -39,7 +42,11 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
         _peer = group.StartHosting(
             key,
             why => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why)),
-            to => context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to }));
+            to =>
+            {
+                context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to });
+                _moving.Cancel();
+            });
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
     }
@@ -66,10 +73,21 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     public async Task<byte[]> AskAsync(byte[] request, CancellationToken abandoned)
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
-        // Outside the grain's scheduler: many requests may wait here at the same time.
-        ForwardedAnswer answer = await silo.Forwarded.ServeAsync(
-            parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, abandoned), abandoned));
-        return answer.ToByteArray();
+        // Orleans moves a grain only after its calls have ended, and a request that another peer of this silo serves can
+        // wait without limit, such as a standby candidate.
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _moving.Token);
+        CancellationToken token = ended.Token;
+        try
+        {
+            // Outside the grain's scheduler: many requests may wait here at the same time.
+            ForwardedAnswer answer = await silo.Forwarded.ServeAsync(
+                parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, token), token));
+            return answer.ToByteArray();
+        }
+        catch (OperationCanceledException) when (_moving.IsCancellationRequested)
+        {
+            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another server while the request was open.").ToByteArray();
+        }
     }
 
     /// <summary>
