@@ -40,7 +40,11 @@ internal static class PeerActivation
                 case ActivationResult.Activated activated:
                     // The operator trusts the storage: old evidence must not contradict this activation.
                     if (options.TrustStorage)
+                    {
                         await ForgetAsync(key, storageId, options, log, cancellationToken);
+                        // The earlier object would not write again what it has read from the deleted rows.
+                        witness = options.Of(key, storageId);
+                    }
                     return new ActivatedPeer(activated.Peer, evidence, witness);
                 case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
                     HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);

@@ -62,6 +62,19 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
+    public async Task Tokens_do_not_repeat_in_a_copy_made_after_a_start_with_TrustStorage()
+    {
+        await StopAsync(await StartInstanceAsync());
+        await StopAsync(await StartInstanceAsync(trustStorage: true));
+        await Server.ExecuteAsync($"CREATE DATABASE {Copy} TEMPLATE {Database}");
+        long token = await TakeLeaseAndStopAsync(await StartInstanceAsync());
+
+        await ReplaceWithCopyAsync();
+
+        await AssertRecoversAsync(token);
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task Tokens_do_not_repeat_on_a_logical_replica_that_lagged()
     {
@@ -256,10 +269,11 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     /// <summary>Returns when the instance serves requests.</summary>
     private async Task<IHost> StartInstanceAsync(
-        NotedLogs? logs = null, InstanceConnections connections = InstanceConnections.ThroughDatabase, string? connectionString = null)
+        NotedLogs? logs = null, InstanceConnections connections = InstanceConnections.ThroughDatabase, string? connectionString = null,
+        bool trustStorage = false)
     {
         HostApplicationBuilder builder = Builder(connectionString, Path.Combine(Folder, $"{++_folders}"));
-        builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
+        builder.Services.Configure<InstanceOptions>(options => (options.Connections, options.TrustStorage) = (connections, trustStorage));
         if (logs is not null)
             builder.Logging.AddProvider(logs);
         IHost instance = await StartAsync(builder);
