@@ -178,7 +178,15 @@ internal sealed class WitnessTable : IAsyncDisposable
         {
             try
             {
-                return await _connections.UseAsync(command, cancellationToken);
+                return await _connections.UseAsync(
+                    async connection =>
+                    {
+                        // After a switchover, a pooled connection can still lead to the database that the peer has left.
+                        if (_isOfItsOwnServer)
+                            await _connections.RequireWritableAsync(connection);
+                        return await command(connection);
+                    },
+                    cancellationToken);
             }
             catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
             {

@@ -60,6 +60,16 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         Interlocked.Increment(ref _generation);
     }
 
+    /// <exception cref="DatabaseRefusedException">The connection's database is read-only, and all connections are retired.</exception>
+    public async Task RequireWritableAsync(NpgsqlConnection connection)
+    {
+        if (await ServerRequirements.ReadAsync(connection) is { IsReadOnly: true } settings)
+        {
+            Discard();
+            throw Refused(settings.Refusals());
+        }
+    }
+
     /// <summary>Keeps the last warning of the server that casts no doubt on a commit, until the check tells it.</summary>
     public void KeepWarning(PostgresNotice warning) => _warning = warning;
 

@@ -14,6 +14,7 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
     private readonly Lock _gate = new();
     private TaskCompletionSource<EpochReading?>? _next;
     private Task _loop = Task.CompletedTask;
+    private readonly ReadOnlyCheck _readOnlyCheck = new(connections);
     private bool _running;
     private bool _disposed;
     private NpgsqlCommand? _command;
@@ -88,6 +89,7 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
 
             _command ??= await PrepareAsync();
             NpgsqlCommand command = _command;
+            await _readOnlyCheck.RunIfDueAsync(command.Connection!);
             return await Watchdog.RunAsync(
                 command.Connection!, () => SelectAsync(command), connections.WriteTimeout, connections.Time);
         }

@@ -22,6 +22,8 @@ internal sealed class SharedWriter : IAsyncDisposable
     private readonly Channel<PendingWrite> _waiting =
         Channel.CreateUnbounded<PendingWrite>(new UnboundedChannelOptions { SingleReader = true });
 
+    private readonly Dictionary<PeerKey, (long Epoch, int Generation)> _activations = [];
+    private readonly ReadOnlyCheck _readOnlyCheck;
     private readonly Task _loop;
     private WriteStatement? _statement;
     private int _generation;
@@ -31,6 +33,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         _connections = connections;
         _options = options;
         _log = log;
+        _readOnlyCheck = new ReadOnlyCheck(connections);
         _loop = Task.Run(RunAsync);
     }
 
@@ -143,19 +146,36 @@ internal sealed class SharedWriter : IAsyncDisposable
     private async ValueTask PrepareAsync(IReadOnlyList<PeerWrite> writes)
     {
         int generation = _connections.Generation;
+        RequireReactivation(writes, generation);
         try
         {
             if (_statement is { } prepared && (generation != _generation || await prepared.IsOutdatedAsync(writes, _connections)))
                 await DropStatementAsync();
+            _generation = generation;
+            _statement ??= await WriteStatement.PrepareAsync(_connections);
+            await _readOnlyCheck.RunIfDueAsync(_statement.Connection);
         }
         catch
         {
             await DropStatementAsync();
             throw;
         }
+    }
 
-        _generation = generation;
-        _statement ??= await WriteStatement.PrepareAsync(_connections);
+    /// <summary>
+    /// Fails the writes of an activation whose connection was retired, as a broken connection would. The peer then
+    /// reactivates and records the identity of the database that it reaches now. Otherwise, the next process would treat a
+    /// lossless switchover as data loss.
+    /// </summary>
+    private void RequireReactivation(IReadOnlyList<PeerWrite> writes, int generation)
+    {
+        foreach (PeerWrite write in writes)
+        {
+            if (!_activations.TryGetValue(write.Key, out (long Epoch, int Generation) last) || last.Epoch != write.Epoch)
+                _activations[write.Key] = (write.Epoch, generation);
+            else if (last.Generation != generation)
+                throw new DatabaseRefusedException($"The database became read-only after peer {write.Key} was activated.");
+        }
     }
 
     /// <summary>A follower that catches up stores much at once, and tries again what was cut off.</summary>

@@ -149,6 +149,8 @@ internal sealed class WriteStatement : IAsyncDisposable
         Bind([]);
     }
 
+    public NpgsqlConnection Connection => _connection;
+
     public static string SqlOf(bool hasBatches) => $"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}";
 
     /// <summary>Connects and prepares; nothing is written if it throws.</summary>

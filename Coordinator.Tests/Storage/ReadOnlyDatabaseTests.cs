@@ -1,6 +1,9 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Npgsql;
 
 namespace Coordinator.Tests.Storage;
@@ -45,8 +48,10 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await UntilAsync(async () => await ReactivateAsync(database, peer, 1) is ActivationResult.Activated, "the reactivation");
     }
 
-    [Fact]
-    public async Task Open_connections_leave_a_database_that_becomes_read_only_for_the_host_that_accepts_writes()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Open_connections_leave_a_database_that_becomes_read_only_for_the_host_that_accepts_writes(bool writesBeforeReactivation)
     {
         PostgresServer green = await Server.OtherAsync();
         await green.ExecuteAsync($"CREATE DATABASE {Database}");
@@ -67,10 +72,56 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
 
         await UntilAsync(() => Task.FromResult(database.Health is { Refusals.Count: 0 } health && health.System != blue), "the move to the other host");
+        // Only a failed write causes a reactivation, which records the identity of the new database.
+        if (writesBeforeReactivation)
+            Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
         peer = Activated(await ReactivateAsync(database, peer, 1));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(12))));
         Assert.Equal(peer.Epoch, (await database.ReadEpochsAsync())?.EpochOf(peer.Key));
         Assert.Equal(1, await QueryAsync<long>("SELECT max(write_seq) FROM coordinator.peer"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_open_connection_detects_ALTER_DATABASE_without_the_periodic_health_check(bool writes)
+    {
+        await OpenBootstrappedAsync();
+        FakeTimeProvider time = new();
+        PeerDatabase database = await OpenAsync(Options(), time);
+        LoadedPeer peer = await ActivateAsync(database);
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
+        Assert.NotNull(await database.ReadEpochsAsync());
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check");
+
+        await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+        time.Advance(TimeSpan.FromSeconds(5));
+
+        if (writes)
+            Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
+        else
+            Assert.Null(await database.ReadEpochsAsync());
+    }
+
+    [Fact]
+    public async Task The_witness_follows_its_peer_to_the_host_that_accepts_writes()
+    {
+        PostgresServer green = await Server.OtherAsync();
+        await green.ExecuteAsync($"CREATE DATABASE {Database}");
+        await OrleansTables.InstallAsync(Server.ConnectionString(Database), CancellationToken.None);
+        await OrleansTables.InstallAsync(green.ConnectionString(Database), CancellationToken.None);
+        string hosts = Server.ConnectionString(Database, $"{Server.SocketFolder},{green.SocketFolder}");
+        await using NpgsqlDataSource login = NpgsqlDataSource.Create(hosts);
+        await using WitnessTable table = new(
+            Options() with { ConnectionString = hosts, DataSource = login }, isOfItsOwnServer: true, TimeProvider.System, NullLogger.Instance);
+        Guid storageId = Guid.NewGuid();
+        IWitness row = table.Of(Key(1), storageId);
+        await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 1, 0), default), CancellationToken.None).WaitAsync(Patience);
+
+        await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+        await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 2, 0), default), CancellationToken.None).WaitAsync(Patience);
+
+        Assert.Equal(1, await QueryAsync<long>("SELECT epoch FROM coordinator_orleans.peer_witness"));
     }
 
     [Fact]
