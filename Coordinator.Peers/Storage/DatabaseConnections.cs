@@ -29,7 +29,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         _time = time;
         CommandTimeout = options.CommandTimeout;
         WriteTimeout = options.WriteTimeout;
+        CheckInterval = options.CheckInterval;
     }
+
+    public TimeSpan CheckInterval { get; }
 
     public TimeSpan CommandTimeout { get; }
 

@@ -11,14 +11,15 @@ namespace Coordinator.Grains.Storage;
 /// </remarks>
 internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+    /// <summary>By default every 5 s, which is much shorter than the grace period of the replacing database.</summary>
+    private const int RunsPerHealthCheck = 12;
 
     private long _passedAt = connections.Time.GetTimestamp();
 
     /// <exception cref="DatabaseRefusedException">The database is read-only, and all connections are retired.</exception>
     public async ValueTask RunIfDueAsync(NpgsqlConnection connection)
     {
-        if (connections.Time.GetElapsedTime(_passedAt) < Interval)
+        if (connections.Time.GetElapsedTime(_passedAt) < connections.CheckInterval / RunsPerHealthCheck)
             return;
         _passedAt = await Watchdog.RunAsync(
             connection,
