@@ -29,7 +29,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         _time = time;
         CommandTimeout = options.CommandTimeout;
         WriteTimeout = options.WriteTimeout;
+        CheckInterval = options.CheckInterval;
     }
+
+    public TimeSpan CheckInterval { get; }
 
     public TimeSpan CommandTimeout { get; }
 
@@ -58,6 +61,16 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         _source.Clear();
         Interlocked.Increment(ref _generation);
+    }
+
+    /// <exception cref="DatabaseRefusedException">The connection's database is read-only, and all connections are retired.</exception>
+    public async Task RequireWritableAsync(NpgsqlConnection connection)
+    {
+        if (await ServerRequirements.ReadAsync(connection) is { IsReadOnly: true } settings)
+        {
+            Discard();
+            throw Refused(settings.Refusals());
+        }
     }
 
     /// <summary>Keeps the last warning of the server that casts no doubt on a commit, until the check tells it.</summary>
