@@ -92,8 +92,15 @@ public sealed class FullConfigurationTests
             Do(peer, new Command { SessionId = session, RequestId = request, AnsweredBelow = request, PutConfig = Put($"{request}") });
 
         Assert.Equal(ErrorCode.ConfigurationFull, Do(peer, new Command { PutConfig = Put("d") }).Error);
-        // It still waits in line: whoever is refused for want of room would not know, and be granted the lock unasked.
-        Assert.Equal(ErrorCode.RequestIdStale, Do(peer, wait).Error);
+        // The acquire is still queued. A caller that was rejected for lack of room would be granted the lock without knowing it.
+        peer.Completed.Clear();
+        CommandTicket repeat = MachineUnderTest.Ticket(wait);
+        peer.Turn(machine => machine.Submit(repeat));
+        peer.WriteAll();
+        Assert.Empty(peer.Completed);
+        peer.Turn(machine => machine.Submit(MachineUnderTest.Ticket(new Command { SessionId = holder, ReleaseLock = new ReleaseLock { Name = "x" } })));
+        peer.WriteAll();
+        Assert.Equal(Outcome.Granted, Assert.Single(peer.Completed, completed => completed.Ticket == repeat).Answer.Result.Outcome);
     }
 
     private static (ErrorCode Error, long Revision) Answer(CommandResult result) => (result.Error, result.Revision);
