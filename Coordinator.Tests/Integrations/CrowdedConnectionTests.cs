@@ -17,11 +17,17 @@ public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<Se
         SemaphoreHandle[] held = [.. await Task.WhenAll(names.Select(name => client.Semaphores.AcquireAsync(name, 1)))];
         Task<SemaphoreHandle>[] waiting = [.. Enumerable.Range(0, 1024).Select(i => client.Semaphores.AcquireAsync(names[i % 2], 1))];
         using CancellationTokenSource patience = new(Patience);
+        // Busy semaphores use half of the client's wait slots. Waits for locks fill the other half.
         foreach (string name in names)
         {
-            while ((await group.Client.Semaphores.DescribeAsync(name, patience.Token))?.Waiters.Count < waiting.Length / 2)
+            while ((await group.Client.Semaphores.DescribeAsync(name, patience.Token))?.Waiters.Count < waiting.Length / 4)
                 await Task.Delay(100, patience.Token);
         }
+        await using CoordinatorClient other = new(group.Address);
+        LockHandle[] busy = await Task.WhenAll(Enumerable.Range(0, 512).Select(i => other.Locks.AcquireAsync($"busy/{i}")));
+        Task<LockHandle>[] blocked = [.. busy.Select(handle => client.Locks.AcquireAsync(handle.Name))];
+        while ((await group.Client.Locks.DescribeAsync(busy[^1].Name, patience.Token))?.Waiters.Count is not 1)
+            await Task.Delay(100, patience.Token);
 
         foreach (SemaphoreHandle permit in held)
             await permit.ReleaseAsync().WaitAsync(Patience);
@@ -31,6 +37,8 @@ public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<Se
             await (await granted).ReleaseAsync().WaitAsync(Patience);
             waiting = [.. waiting.Where(task => task != granted)];
         }
+        await Task.WhenAll(busy.Select(handle => handle.ReleaseAsync())).WaitAsync(Patience);
+        Assert.All(await Task.WhenAll(blocked).WaitAsync(Patience), handle => Assert.True(handle.IsHeld));
     }
 
     [Fact]
