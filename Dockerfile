@@ -22,7 +22,7 @@ RUN mkdir -p /etc/postgresql-common \
 WORKDIR /program
 COPY --from=build /program .
 # For whoever starts it as root, to take over a volume: see the file's head.
-COPY --chmod=755 integrations/container/own-volume /usr/local/bin/
+COPY --chmod=755 deploy/container/own-volume /usr/local/bin/
 VOLUME /data
 EXPOSE 8080 7400 7500
 # The base image's user, and the group whose rights hold for whatever user a cluster chooses.

@@ -83,10 +83,9 @@ public sealed class ArrowsTests
     public void A_project_refers_to_what_the_design_says_and_to_nothing_else(
         string project, string[] projects, string[] packages)
     {
-        XDocument file = XDocument.Load(
-            Path.Combine(RepositoryRoot.Path, project, Path.GetFileName(project) + ".csproj"));
-        List<string> imported = [.. file.Descendants("Import").Select(import => Path.Combine(
-            RepositoryRoot.Path, project, import.Attribute("Project")!.Value))];
+        string folder = RepositoryRoot.Projects.Single(path => Path.GetFileName(path) == Path.GetFileName(project));
+        XDocument file = XDocument.Load(Path.Combine(folder, Path.GetFileName(project) + ".csproj"));
+        List<string> imported = [.. file.Descendants("Import").Select(import => Path.Combine(folder, import.Attribute("Project")!.Value))];
         IEnumerable<XElement> Items(string kind) => file.Descendants(kind)
             .Concat(imported.SelectMany(path => XDocument.Load(path).Descendants(kind)));
 
@@ -120,8 +119,7 @@ public sealed class ArrowsTests
     public void Every_project_of_the_solution_exists_and_every_project_is_in_the_solution()
     {
         string solution = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "Coordinator.sln"));
-        string[] projects = [.. Directory.GetDirectories(RepositoryRoot.Path, "Coordinator.*")
-            .Concat(Directory.GetDirectories(Path.Combine(RepositoryRoot.Path, "integrations"), "Coordinator.*"))
+        string[] projects = [.. RepositoryRoot.Projects
             .Concat(Directory.GetDirectories(Path.Combine(RepositoryRoot.Path, "samples")))
             .Select(folder => Path.GetFileName(folder)!).Order()];
         Assert.NotEmpty(projects);

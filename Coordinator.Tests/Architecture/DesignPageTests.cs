@@ -37,7 +37,8 @@ public sealed partial class DesignPageTests
 
     private static bool Exists(string place)
     {
-        string path = Path.Combine(RepositoryRoot.Path, place.TrimEnd('/'));
+        string[] parts = place.TrimEnd('/').Split('/', 2);
+        string path = Path.Combine(RepositoryRoot.Projects.Single(project => Path.GetFileName(project) == parts[0]), parts[1]);
         return Directory.Exists(path) || File.Exists(path + ".cs");
     }
 

@@ -9,8 +9,7 @@ namespace Coordinator.Tests.Architecture;
 /// </summary>
 public sealed partial class NamespacesTests
 {
-    private static readonly string[] Projects = [.. Directory.GetDirectories(RepositoryRoot.Path, "Coordinator.*")
-        .Concat(Directory.GetDirectories(Path.Combine(RepositoryRoot.Path, "integrations"), "Coordinator.*"))];
+    private static readonly string[] Projects = RepositoryRoot.Projects;
 
     [Fact]
     public void A_namespace_names_only_folders_that_its_files_are_in()

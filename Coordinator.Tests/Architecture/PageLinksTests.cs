@@ -41,12 +41,7 @@ public sealed partial class PageLinksTests
         Assert.All(folders, folder => Assert.True(Directory.Exists(Path.Combine(RepositoryRoot.Path, folder)), folder));
     }
 
-    private static IEnumerable<string> Files(string extension) => new DirectoryInfo(RepositoryRoot.Path).EnumerateDirectories()
-        .Where(folder => folder.Name is "docs" or "scripts" or "integrations" or "samples" || folder.Name.StartsWith("Coordinator.", StringComparison.Ordinal))
-        .SelectMany(folder => folder.EnumerateFiles("*", SearchOption.AllDirectories))
-        .Concat(new DirectoryInfo(RepositoryRoot.Path).EnumerateFiles())
-        .Where(file => file.Extension == extension)
-        .Select(file => file.FullName);
+    private static IEnumerable<string> Files(string extension) => RepositoryRoot.Files().Where(file => Path.GetExtension(file) == extension);
 
     /// <summary>As GitHub and others make them: small letters, signs left out, spaces as hyphens, and a number behind one that comes again.</summary>
     private static HashSet<string> HeadingsIn(string text)
@@ -77,7 +72,7 @@ public sealed partial class PageLinksTests
     [GeneratedRegex(@"[^\w\- ]")]
     private static partial Regex Sign();
 
-    [GeneratedRegex(@"`((?:Coordinator\.|integrations/)[A-Za-z./]+)`")]
+    [GeneratedRegex(@"`((?:Coordinator\.|engine/|integrations/|tools/)[A-Za-z./]+)`")]
     private static partial Regex Folder();
 
     [GeneratedRegex(@"\bdocs/[a-z-]+\.md\b")]

@@ -62,12 +62,7 @@ public sealed partial class RulesPageTests
         .SelectMany(match => Digits().Matches(match.Value)).Select(match => Number(match.Value));
 
     /// <summary>Of the checkout, without what the build makes and a silo stores.</summary>
-    private static IEnumerable<string> TextFiles() => new DirectoryInfo(RepositoryRoot.Path).EnumerateDirectories()
-        .Where(folder => folder.Name is "docs" or "scripts" or "integrations" || folder.Name.StartsWith("Coordinator.", StringComparison.Ordinal))
-        .SelectMany(folder => folder.EnumerateFiles("*", SearchOption.AllDirectories))
-        .Concat(new DirectoryInfo(RepositoryRoot.Path).EnumerateFiles())
-        .Where(file => Extensions.Contains(file.Extension))
-        .Select(file => file.FullName);
+    private static IEnumerable<string> TextFiles() => RepositoryRoot.Files().Where(file => Extensions.Contains(Path.GetExtension(file)));
 
     private static int Number(string digits) => int.Parse(digits, CultureInfo.InvariantCulture);
 

@@ -21,7 +21,7 @@ internal static class HistoryAssert
         string path = Path.Combine(folder, $"{model.Name}-{Guid.NewGuid():N}.jsonl");
         using (StreamWriter writer = File.CreateText(path))
             HistoryFile.Write(writer, model, history);
-        Assert.Fail($"{result}\ndotnet run -c Release --project Coordinator.Simulation -- --check {path}");
+        Assert.Fail($"{result}\ndotnet run -c Release --project tools/Coordinator.Simulation -- --check {path}");
         return result;
     }
 }

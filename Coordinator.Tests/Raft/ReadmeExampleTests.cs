@@ -15,6 +15,6 @@ public sealed class ReadmeExampleTests
         string example = string.Join('\n', source[begin..end].Split('\n').Skip(1)
             .Select(line => line.StartsWith("    ", StringComparison.Ordinal) ? line[4..] : line));
 
-        Assert.Contains($"```csharp\n{example}```", ProjectFiles.Read("Coordinator.Raft/README.md"), StringComparison.Ordinal);
+        Assert.Contains($"```csharp\n{example}```", ProjectFiles.Read("engine/Coordinator.Raft/README.md"), StringComparison.Ordinal);
     }
 }

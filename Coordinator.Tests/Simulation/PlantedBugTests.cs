@@ -60,8 +60,8 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
         (ulong? seed, string others) = PlantedProgram.With(bug).Hunt(SeedsMax);
         Assert.True(seed is not null, $"""
             "{name}" is no longer noticed by {string.Join(" or ", bug.NoticedBy)}: not at seed {bug.Seed}, nor at 1 to {SeedsMax}, where only this was violated: {others}.
-            Look for another seed, and put it into the bug's page in Coordinator.Simulation/Bugs:
-            dotnet run -c Release --project Coordinator.Simulation -- --bugs --only "{name}"
+            Look for another seed, and put it into the bug's page in tools/Coordinator.Simulation/Bugs:
+            dotnet run -c Release --project tools/Coordinator.Simulation -- --bugs --only "{name}"
             If there is none, the invariant is blind to it, or the code is now safe without the line that the bug changes.
             """);
         if (seed != bug.Seed)

@@ -19,8 +19,8 @@ public sealed partial class MetricsPageTests
     }
 
     [Theory]
-    [InlineData("integrations/prometheus/alerts.yml", 15)]
-    [InlineData("integrations/grafana/coordinator.json", 25)]
+    [InlineData("deploy/prometheus/alerts.yml", 15)]
+    [InlineData("deploy/grafana/coordinator.json", 25)]
     public void What_is_shipped_for_others_asks_for_metrics_that_there_are(string file, int atLeast)
     {
         IReadOnlySet<string> series = Instruments.PrometheusSeries();
@@ -33,7 +33,7 @@ public sealed partial class MetricsPageTests
     [Fact]
     public void Each_alert_has_a_paragraph_on_what_to_do_and_each_paragraph_an_alert()
     {
-        IEnumerable<string> alerts = Alert().Matches(Read("integrations/prometheus/alerts.yml")).Select(match => match.Groups[1].Value);
+        IEnumerable<string> alerts = Alert().Matches(Read("deploy/prometheus/alerts.yml")).Select(match => match.Groups[1].Value);
         Assert.NotEmpty(alerts);
         Assert.Equal(alerts, Heading().Matches(Read("docs/alerts.md")).Select(match => match.Groups[1].Value));
     }

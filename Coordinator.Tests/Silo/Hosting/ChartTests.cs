@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>The Helm chart: its files, and where there is a Helm, what Kubernetes is given.</summary>
 public sealed partial class ChartTests
 {
-    private const string Chart = "integrations/helm/coordinator";
+    private const string Chart = "deploy/helm/coordinator";
     private static readonly string[] Given = ["operatorToken.existingSecret=operator", "tls.certManager.issuer=authority"];
     private static readonly string[] OwnServers = [.. Given, "databases.existingSecret=databases"];
     private static readonly string[] Operated = [.. Given, "databases.cloudNativePg.enabled=true"];

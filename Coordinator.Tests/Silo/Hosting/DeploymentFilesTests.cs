@@ -15,7 +15,7 @@ public sealed partial class DeploymentFilesTests
     {
         { "compose.yaml", 12 },
         { "compose.orleans.yaml", 10 },
-        { "integrations/helm/coordinator/templates/silos.yaml", 15 },
+        { "deploy/helm/coordinator/templates/silos.yaml", 15 },
         { "integrations/Coordinator.Hosting.Aspire/CoordinatorResourceBuilderExtensions.cs", 8 },
     };
 
@@ -37,7 +37,7 @@ public sealed partial class DeploymentFilesTests
     public void The_chart_has_the_version_of_the_program()
     {
         string version = VersionPrefix().Match(File.ReadAllText(Path.Combine(RepositoryRoot.Path, "Directory.Build.props"))).Groups[1].Value;
-        Assert.Contains($"appVersion: {version}", File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "integrations/helm/coordinator/Chart.yaml")));
+        Assert.Contains($"appVersion: {version}", File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "deploy/helm/coordinator/Chart.yaml")));
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed partial class DeploymentFilesTests
     [Fact]
     public void The_service_may_look_for_its_address()
     {
-        string unit = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "integrations/systemd/coordinator.service"));
+        string unit = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "deploy/systemd/coordinator.service"));
         Assert.Matches("\nRestrictAddressFamilies=.*AF_NETLINK", unit);
     }
 

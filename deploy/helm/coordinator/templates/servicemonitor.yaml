@@ -1,0 +1,31 @@
+{{- if .Values.serviceMonitor.enabled }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "coordinator.name" . }}
+  labels:
+    {{- include "coordinator.labels" . | nindent 4 }}
+    {{- with .Values.serviceMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "coordinator.selector" . | nindent 6 }}
+      app.kubernetes.io/component: silos
+  endpoints:
+    - port: clients
+      path: /metrics
+      scheme: https
+      interval: {{ .Values.serviceMonitor.interval }}
+      authorization:
+        credentials:
+          name: {{ required "Set serviceMonitor.tokenSecret: silos ask Prometheus for a token." .Values.serviceMonitor.tokenSecret }}
+          key: {{ .Values.serviceMonitor.tokenKey }}
+      tlsConfig:
+        serverName: {{ include "coordinator.name" . }}
+        ca: {secret: {name: {{ include "coordinator.certificateSecret" . }}, key: ca.crt}}
+      relabelings:
+        # By this name the alerts in deploy/prometheus know them.
+        - {targetLabel: job, replacement: coordinator}
+{{- end }}

@@ -1,0 +1,32 @@
+using System.Reflection;
+using System.Runtime.Loader;
+
+namespace Coordinator.Simulation.Bugs;
+
+/// <summary>Assemblies with a bug, and those of the repository that depend on them, once more beside those that run. The others are compiled already.</summary>
+internal sealed class PlantedAssemblies : AssemblyLoadContext
+{
+    private readonly Dictionary<string, byte[]> _changed;
+
+    public PlantedAssemblies(PlantedBug bug)
+        : base(bug.Name) => _changed = bug.Changes.GroupBy(change => change.Project)
+            .ToDictionary(project => Path.GetFileName(project.Key), project => ProjectCompiler.Compile(project.Key, project));
+
+    /// <summary>Of the bug that this program has, if it has one.</summary>
+    public static string? NameOfOwn() => GetLoadContext(typeof(PlantedAssemblies).Assembly)!.Name;
+
+    public Type Its(Type type) => LoadFromAssemblyName(type.Assembly.GetName()).GetType(type.FullName!, throwOnError: true)!;
+
+    protected override Assembly? Load(AssemblyName assemblyName)
+    {
+        if (_changed.TryGetValue(assemblyName.Name!, out byte[]? changed))
+            return LoadFromStream(new MemoryStream(changed));
+        return IsAffected(assemblyName.Name!) ? LoadFromAssemblyPath(PathOf(assemblyName.Name!)) : null;
+    }
+
+    private static string PathOf(string name) => Path.Combine(AppContext.BaseDirectory, $"{name}.dll");
+
+    private bool IsAffected(string name) => _changed.ContainsKey(name)
+        || (name.StartsWith("Coordinator.", StringComparison.Ordinal) && File.Exists(PathOf(name))
+            && Default.LoadFromAssemblyName(new AssemblyName(name)).GetReferencedAssemblies().Any(used => IsAffected(used.Name!)));
+}

@@ -1,0 +1,15 @@
+namespace Coordinator.Simulation.Bugs;
+
+/// <summary>The bugs that the simulator must notice, from the pages in this folder.</summary>
+internal static class PlantedBugs
+{
+    private static readonly Lazy<IReadOnlyList<PlantedBug>> Read = new(() =>
+    [
+        .. Directory.EnumerateFiles(Sources.Path("tools/Coordinator.Simulation/Bugs"), "*.md").Order(StringComparer.Ordinal)
+            .SelectMany(path => BugPage.Read(Path.GetFileName(path), File.ReadAllLines(path))),
+    ]);
+
+    public static IReadOnlyList<PlantedBug> All => Read.Value;
+
+    public static PlantedBug Named(string name) => All.Single(bug => bug.Name == name);
+}
