@@ -1,4 +1,5 @@
 using Coordinator.Installation.Postgres;
+using Coordinator.Tests.Postgres;
 using Npgsql;
 
 namespace Coordinator.Tests.EndToEnd;
@@ -70,18 +71,28 @@ internal sealed class SiloHome : IDisposable
         {
             foreach (string pidFile in Directory.EnumerateFiles(folder, PostmasterFile.Name, SearchOption.AllDirectories))
             {
-                KillServerOf(Path.GetDirectoryName(pidFile)!);
+                StopServerOf(Path.GetDirectoryName(pidFile)!);
             }
 
             Directory.Delete(folder, recursive: true);
         }
     }
 
-    private static void KillServerOf(string clusterFolder)
+    private static void StopServerOf(string clusterFolder)
     {
         using Postmaster? leftOver = Postmaster.Find(clusterFolder);
-        leftOver?.Kill();
-        if (PostmasterFile.Read(clusterFolder) is { } file && Directory.Exists(file.SocketFolder))
+        PostmasterFile? file = PostmasterFile.Read(clusterFolder);
+        if (leftOver is not null)
+        {
+            // An immediate shutdown, unlike a kill, releases all shared memory. A test may have paused the server.
+            PostgresPrograms.Signal(leftOver.Pid, "QUIT");
+            PostgresPrograms.Signal(leftOver.Pid, "CONT");
+            SpinWait.SpinUntil(() => !leftOver.IsAlive, TimeSpan.FromSeconds(10));
+            leftOver.Kill();
+        }
+
+        PostgresPrograms.RemoveSharedMemory(clusterFolder);
+        if (file is not null && Directory.Exists(file.SocketFolder))
         {
             Directory.Delete(file.SocketFolder, recursive: true);
         }

@@ -66,6 +66,17 @@ internal static class PostgresPrograms
         kill.WaitForExit();
     }
 
+    /// <summary>Removes the System V segment that a killed server leaves behind. Line 7 of its lock file names the segment.</summary>
+    public static void RemoveSharedMemory(string dataFolder)
+    {
+        string pidFile = Path.Combine(dataFolder, "postmaster.pid");
+        if (!File.Exists(pidFile) || File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
+            return;
+        // The key is the inode of the data directory. The id could name another program's segment by now.
+        using Process remove = Process.Start(new ProcessStartInfo("ipcrm", ["-M", key]) { RedirectStandardError = true })!;
+        remove.WaitForExit();
+    }
+
     private static string FindFolder()
     {
         IEnumerable<string> path = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);

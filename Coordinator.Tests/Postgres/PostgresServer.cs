@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Security.Cryptography;
 using Npgsql;
 
@@ -14,16 +13,6 @@ public sealed class PostgresServer : IAsyncLifetime
     private const string UserName = "coordinator_tests";
     private const int PageBytes = 8192;
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan StartTimeError = TimeSpan.FromSeconds(5);
-    private const long MemoryMin = 8L << 30;
-
-    /// <summary>
-    /// In memory where there is plenty: the server flushes all the same, and no test can tell where to. On a disk that other tests
-    /// keep busy, each new database and each write waits for it.
-    /// </summary>
-    private static readonly string Root = Path.Combine(
-        Directory.Exists("/dev/shm") && new DriveInfo("/dev/shm").AvailableFreeSpace >= MemoryMin ? "/dev/shm" : "/tmp",
-        "coordinator-tests-postgres");
 
     private static readonly string Password = RandomNumberGenerator.GetHexString(32);
 
@@ -53,7 +42,7 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task InitializeAsync()
     {
         string template = await Template.Value;
-        _folder = await PostgresPrograms.CreateFolderAsync(Root, OwnName());
+        _folder = await CreateFolderAsync();
         if (_primary is not null)
             await CopyAsync(_primary);
         else if (_isApart)
@@ -69,7 +58,7 @@ public sealed class PostgresServer : IAsyncLifetime
             await _other.DisposeAsync();
         await (_admin?.DisposeAsync() ?? ValueTask.CompletedTask);
         await EndAsync("QUIT");
-        RemoveSharedMemory(_folder);
+        PostgresPrograms.RemoveSharedMemory(DataFolder);
         Directory.Delete(_folder, recursive: true);
     }
 
@@ -303,10 +292,7 @@ public sealed class PostgresServer : IAsyncLifetime
 
     private static async Task<string> MakeTemplateAsync()
     {
-        Directory.CreateDirectory(Root);
-        RemoveStale();
-        string folder = await PostgresPrograms.CreateFolderAsync(Root, OwnName());
-        AppDomain.CurrentDomain.ProcessExit += (_, _) => Directory.Delete(folder, recursive: true);
+        string folder = await CreateFolderAsync();
         await MakeAsync(folder);
         return folder;
     }
@@ -327,69 +313,6 @@ public sealed class PostgresServer : IAsyncLifetime
         File.Delete(passwordFile);
     }
 
-    // The name holds who owns the folder: a process id alone may have been given to another since.
-    private static string OwnName()
-    {
-        using var self = Process.GetCurrentProcess();
-        return string.Create(
-            CultureInfo.InvariantCulture, $"{self.Id}-{self.StartTime.Ticks:x}-{RandomNumberGenerator.GetHexString(4)}");
-    }
-
-    // Left by runs that were aborted before they could clean up.
-    private static void RemoveStale()
-    {
-        foreach (string folder in Directory.GetDirectories(Root))
-        {
-            string[] owner = Path.GetFileName(folder).Split('-');
-            if (owner.Length != 3 || IsAlive(owner[0], owner[1]))
-            {
-                continue;
-            }
-
-            string pidFile = Path.Combine(folder, "data", "postmaster.pid");
-            if (File.Exists(pidFile)
-                && int.TryParse(File.ReadLines(pidFile).FirstOrDefault(), CultureInfo.InvariantCulture, out int pid)
-                && File.Exists($"/proc/{pid}/cmdline")
-                && File.ReadAllText($"/proc/{pid}/cmdline").Contains(folder, StringComparison.Ordinal))
-            {
-                Signal(pid, "KILL");
-            }
-
-            RemoveSharedMemory(folder);
-            try
-            {
-                Directory.Delete(folder, recursive: true);
-            }
-            catch (IOException)
-            {
-                // Its last backends are still ending; the next run removes it.
-            }
-        }
-    }
-
-    /// <summary>Removes the System V segment that a killed server leaves behind. Its lock file names the segment in line 7.</summary>
-    private static void RemoveSharedMemory(string folder)
-    {
-        string pidFile = Path.Combine(folder, "data", "postmaster.pid");
-        if (!File.Exists(pidFile) || File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
-            return;
-        // By key, which is the inode of the data directory: after a reboot, the id could name another program's segment.
-        using Process remove = Process.Start(new ProcessStartInfo("ipcrm", ["-M", key]) { RedirectStandardError = true })!;
-        remove.WaitForExit();
-    }
-
-    private static bool IsAlive(string processId, string startTime)
-    {
-        try
-        {
-            using var process = Process.GetProcessById(int.Parse(processId, CultureInfo.InvariantCulture));
-            // Each process works it out from a clock of its own.
-            var noted = new DateTime(long.Parse(startTime, NumberStyles.HexNumber, CultureInfo.InvariantCulture));
-            return (process.StartTime - noted).Duration() < StartTimeError;
-        }
-        catch (ArgumentException)
-        {
-            return false;
-        }
-    }
+    private static Task<string> CreateFolderAsync() =>
+        PostgresPrograms.CreateFolderAsync(TestRun.DatabaseDirectory, RandomNumberGenerator.GetHexString(8));
 }

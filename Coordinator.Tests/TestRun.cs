@@ -1,0 +1,44 @@
+using System.Diagnostics;
+using Coordinator.Tests.Architecture;
+
+namespace Coordinator.Tests;
+
+/// <summary>
+/// The temporary directories of this test run. <c>cleanup.sh</c> outlives the test process and removes them, together
+/// with every server that runs in them, even if the run is interrupted or killed.
+/// </summary>
+internal static class TestRun
+{
+    private const long MinFreeMemoryBytes = 8L << 30;
+
+    // Short, because the path of a Unix socket is limited to 107 bytes.
+    private static readonly string Name = $"ct-{Random.Shared.GetHexString(6, lowercase: true)}";
+
+    // The script acts when its standard input closes, so this reference must last as long as the process.
+    private static Process? _cleanup;
+
+    /// <summary>
+    /// The directory for PostgreSQL servers. It is in memory if there is enough, because other tests keep the disk busy.
+    /// </summary>
+    public static string DatabaseDirectory { get; } = Path.Combine(
+        Directory.Exists("/dev/shm") && new DriveInfo("/dev/shm").AvailableFreeSpace >= MinFreeMemoryBytes ? "/dev/shm" : "/tmp",
+        $"{Name}-postgres");
+
+    /// <summary>Redirects the temporary files of this process and its children, and starts the cleanup script.</summary>
+    public static void Start()
+    {
+        if (_cleanup is not null || OperatingSystem.IsWindows())
+            return;
+        string temporary = Path.Combine("/tmp", Name);
+        _cleanup = Process.Start(
+            new ProcessStartInfo("bash", [Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "cleanup.sh"), temporary, DatabaseDirectory])
+            {
+                RedirectStandardInput = true,
+            });
+        Directory.CreateDirectory(DatabaseDirectory);
+        Directory.CreateDirectory(temporary);
+        // Like /tmp, because the postgres user creates its socket directories here.
+        File.SetUnixFileMode(temporary, (UnixFileMode)0b1_111_111_111);
+        Environment.SetEnvironmentVariable("TMPDIR", temporary);
+    }
+}
