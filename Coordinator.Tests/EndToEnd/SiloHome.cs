@@ -1,6 +1,6 @@
 using Coordinator.Installation.Postgres;
-using Coordinator.Tests.Postgres;
 using Npgsql;
+using PostgresPrograms = Coordinator.Tests.Postgres.PostgresPrograms;
 
 namespace Coordinator.Tests.EndToEnd;
 
