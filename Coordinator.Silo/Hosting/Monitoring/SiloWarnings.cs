@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Hosting;
@@ -16,20 +15,4 @@ internal sealed class SiloWarnings
 
     /// <summary>This silo's. Null where an application of its own hosts the silo: it watches its machine itself.</summary>
     public static IReadOnlyList<SiloWarning>? Of(HttpContext context) => context.RequestServices?.GetService<SiloWarnings>()?.All;
-
-    /// <param name="warnings">Null: nothing is written.</param>
-    public static void Write(Utf8JsonWriter json, IReadOnlyList<SiloWarning>? warnings)
-    {
-        if (warnings is null)
-            return;
-        json.WriteStartArray("warnings");
-        foreach (SiloWarning warning in warnings)
-        {
-            json.WriteStartObject();
-            json.WriteString("code", warning.Code);
-            json.WriteString("detail", warning.Detail);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-    }
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Silo.Access;
@@ -22,18 +23,12 @@ internal static class Answers
     public static readonly JsonWriterOptions WriterOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    public static Task WriteAsync(HttpContext context, Action<Utf8JsonWriter> members) =>
-        WriteAsync(context, StatusCodes.Status200OK, "application/json", members);
-
-    public static Task WriteAsync(HttpContext context, int status, string contentType, Action<Utf8JsonWriter> members)
+    public static Task WriteAsync<T>(
+        HttpContext context, JsonTypeInfo<T> type, T value, int status = StatusCodes.Status200OK, string contentType = "application/json")
     {
         ArrayBufferWriter<byte> buffer = new(512);
         using (Utf8JsonWriter json = new(buffer, WriterOptions))
-        {
-            json.WriteStartObject();
-            members(json);
-            json.WriteEndObject();
-        }
+            JsonSerializer.Serialize(json, value, type);
         buffer.Write("\n"u8);
         context.Response.StatusCode = status;
         context.Response.ContentType = contentType;
@@ -72,10 +67,6 @@ internal static class Answers
     public static void SetHeader(HttpContext context, string header, long value) =>
         context.Response.Headers[header] = value.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>As a string: it has 64 bits, and some readers of JSON keep only 53.</summary>
-    public static void WriteId(this Utf8JsonWriter json, string name, long id) =>
-        json.WriteString(name, id.ToString(CultureInfo.InvariantCulture));
-
     /// <summary>How sessions of the answering group are written.</summary>
     public static SessionIdFormat SessionsOf(this CheckedGateway gateway, Position? position) =>
         new(gateway.Groups, position?.Group ?? 0);
@@ -84,27 +75,6 @@ internal static class Answers
     /// <param name="fields">Of a request that has named its group by a session.</param>
     public static SessionIdFormat SessionsOf(this CheckedGateway gateway, RequestFields fields) =>
         new(gateway.Groups, fields.RequestedGroup ?? 0);
-
-    public static void WriteSession(this Utf8JsonWriter json, string name, SessionIdFormat sessions, long sessionId) =>
-        json.WriteString(name, sessions.Format(sessionId));
-
-    public static void WriteSeconds(this Utf8JsonWriter json, string name, long microseconds) =>
-        json.WriteNumber(name, microseconds / 1_000_000m);
-
-    /// <param name="unixMs">0: nobody has noted it, and there is no member.</param>
-    public static void WriteTime(this Utf8JsonWriter json, string name, long unixMs)
-    {
-        if (unixMs != 0)
-            json.WriteString(name, DateTimeOffset.FromUnixTimeMilliseconds(unixMs));
-    }
-
-    /// <summary>When it was, and how long ago. Log time stands still while nobody leads: it counts only where the time of day was not noted.</summary>
-    public static void WriteWhen(this Utf8JsonWriter json, long unixMs, long agoUs)
-    {
-        json.WriteTime("at", unixMs);
-        long sinceMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() - unixMs;
-        json.WriteSeconds("agoSeconds", unixMs == 0 ? agoUs : Math.Max(0, sinceMs) * 1000);
-    }
 
     private static void SetPositionHeaders(HttpContext context, int group, long term, long index, long revision)
     {

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Microsoft.AspNetCore.WebUtilities;
 
@@ -64,35 +63,19 @@ internal static class Problems
     /// <param name="code">Of the contract, or what only a silo that is not yet part of a group says.</param>
     public static Task WriteAsync(HttpContext context, string code, string detail, int status, string? leaderHint = null, ExceededQuota? quota = null)
     {
-        void WriteMembers(Utf8JsonWriter json)
-        {
-            Write(json, code, detail, leaderHint, status);
-            if (quota is not null)
-                QuotaJson.Write(json, quota);
-        }
+        ProblemJson problem = ProblemJson.Of(code, detail, status, leaderHint, quota);
         if (EventSourceRetry.AppliesTo(context.Request, status))
-            return EventSourceRetry.WriteAsync(context, WriteMembers);
+            return EventSourceRetry.WriteAsync(context, problem);
         if (status == StatusCodes.Status401Unauthorized)
             context.Response.Headers.WWWAuthenticate = "Bearer";
         if (status == StatusCodes.Status503ServiceUnavailable || QuotaRules.IsWorthWaiting(quota))
             context.Response.Headers.RetryAfter = "1";
-        return Answers.WriteAsync(context, status, "application/problem+json", WriteMembers);
+        return Answers.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
     }
 
     /// <summary>In an answer that has begun.</summary>
-    public static void Write(Utf8JsonWriter json, ErrorCode code, string detail) =>
-        Write(json, code.ToString(), string.IsNullOrEmpty(detail) ? ErrorText.Of(code) : detail, leaderHint: null, StatusOf(code));
-
-    private static void Write(Utf8JsonWriter json, string code, string detail, string? leaderHint, int status)
-    {
-        json.WriteString("type", $"urn:coordinator:error:{code}");
-        json.WriteString("title", ReasonPhrases.GetReasonPhrase(status));
-        json.WriteNumber("status", status);
-        json.WriteString("detail", detail);
-        json.WriteString("code", code);
-        if (!string.IsNullOrEmpty(leaderHint))
-            json.WriteString("leader", leaderHint);
-    }
+    public static ProblemJson ToJson(ErrorCode code, string detail) =>
+        ProblemJson.Of(code.ToString(), string.IsNullOrEmpty(detail) ? ErrorText.Of(code) : detail, StatusOf(code), leaderHint: null, quota: null);
 
     public static Task MethodNotAllowedAsync(HttpContext context, string allowed)
     {
@@ -102,4 +85,11 @@ internal static class Problems
 
     public static Task UnknownPathAsync(HttpContext context, string detail) =>
         WriteAsync(context, ErrorCode.UnknownPath, detail);
+}
+
+internal sealed record ProblemJson(string Type, string Title, int Status, string Detail, string Code, string? Leader, ExceededQuotaJson? Quota)
+{
+    public static ProblemJson Of(string code, string detail, int status, string? leaderHint, ExceededQuota? quota) => new(
+        $"urn:coordinator:error:{code}", ReasonPhrases.GetReasonPhrase(status), status, detail, code, JsonFormat.OmitEmpty(leaderHint),
+        quota is null ? null : ExceededQuotaJson.Of(quota));
 }

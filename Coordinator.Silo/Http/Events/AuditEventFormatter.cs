@@ -36,12 +36,12 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
         if (!_hasBegun || page.Audit.Count == 0)
         {
             long told = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
-            text.AddEvent("progress", told, json => json.WriteNumber("number", told));
+            text.AddEvent("progress", told, ResponseJson.Default.ProgressJson, new(Number: told));
         }
         _hasBegun = true;
         foreach (AuditRecord record in page.Audit)
         {
-            text.AddEvent("change", record.Number, json => AuditResource.WriteMembers(json, record));
+            text.AddEvent("change", record.Number, ResponseJson.Default.AuditRecordJson, AuditRecordJson.Of(record));
             if (!text.HasPiece)
                 continue;
             yield return text.TakePiece();

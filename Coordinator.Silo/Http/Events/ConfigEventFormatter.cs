@@ -89,5 +89,5 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
     }
 
     private static void WriteProgress(ServerSentEventBuffer text, long revision) =>
-        text.AddEvent("progress", revision, json => json.WriteNumber("revision", revision));
+        text.AddEvent("progress", revision, ResponseJson.Default.ProgressJson, new(Revision: revision));
 }

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace Coordinator.Silo.Http;
 
 /// <summary>
@@ -18,12 +16,12 @@ internal static class EventSourceRetry
         && HttpMethods.IsGet(request.Method)
         && EventStream.IsWanted(request);
 
-    /// <param name="problem">Writes the problem details, which the page gets as the data of an "error".</param>
-    public static Task WriteAsync(HttpContext context, Action<Utf8JsonWriter> problem)
+    /// <param name="problem">The problem details, which the page receives as the data of an "error" event.</param>
+    public static Task WriteAsync(HttpContext context, ProblemJson problem)
     {
         ServerSentEventBuffer text = new();
         text.Add("retry: 1000\n"u8);
-        text.AddEvent("error", id: null, problem);
+        text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, problem);
         context.Response.StatusCode = StatusCodes.Status200OK;
         context.Response.ContentType = EventStream.ContentType;
         return Answers.WriteBodyAsync(context, text.TakePiece());

@@ -100,7 +100,7 @@ internal sealed class EventStreams(
         else if (!formatter.IsMidEvent)
             // Within an event the error would be taken for its end. The client drops the unfinished event, and learns
             // the reason when it reconnects.
-            text.AddEvent("error", id: null, json => Problems.Write(json, page.Error, page.Message));
+            text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, Problems.ToJson(page.Error, page.Message));
         return [text.TakePiece()];
     }
 }

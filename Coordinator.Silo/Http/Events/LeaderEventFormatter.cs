@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
@@ -27,21 +28,11 @@ internal sealed class LeaderEventFormatter(string name, int groups) : IWatchEven
         return [text.TakePiece()];
     }
 
-    private void Format(ElectionState leader, Position position, ServerSentEventBuffer text)
-    {
-        text.AddEvent("leader", position.Index, json =>
-        {
-            json.WriteString("name", name);
-            if (leader.Token == 0)
-            {
-                json.WriteNull("leader");
-                return;
-            }
-            json.WriteStartObject("leader");
-            json.WriteSession("sessionId", new SessionIdFormat(groups, position.Group), leader.SessionId);
-            json.WriteNumber("token", leader.Token);
-            json.WriteString("value", leader.Value);
-            json.WriteEndObject();
-        });
-    }
+    private void Format(ElectionState leader, Position position, ServerSentEventBuffer text) => text.AddEvent(
+        "leader", position.Index, ResponseJson.Default.LeaderEventJson,
+        new(name, leader.Token == 0 ? null : new(new SessionIdFormat(groups, position.Group).Format(leader.SessionId), leader.Token, leader.Value)));
 }
+
+internal sealed record LeaderEventJson(string Name, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] LeaderJson? Leader);
+
+internal sealed record LeaderJson(string SessionId, long Token, string Value);

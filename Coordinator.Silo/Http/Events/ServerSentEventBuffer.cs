@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Coordinator.Silo.Http;
 
@@ -42,14 +43,6 @@ internal sealed class ServerSentEventBuffer
         Add(Encoding.UTF8.GetBytes($"event: {name}\ndata: "));
     }
 
-    public void AddObject(Action<Utf8JsonWriter> members)
-    {
-        using Utf8JsonWriter json = NewWriter();
-        json.WriteStartObject();
-        members(json);
-        json.WriteEndObject();
-    }
-
     /// <summary>
     /// A writer into this buffer. It stays usable when a piece is taken in between, after <see cref="ClearTaken"/>.
     /// </summary>
@@ -68,10 +61,11 @@ internal sealed class ServerSentEventBuffer
         _buffer.ResetWrittenCount();
     }
 
-    public void AddEvent(string name, long? id, Action<Utf8JsonWriter> members)
+    public void AddEvent<T>(string name, long? id, JsonTypeInfo<T> type, T data)
     {
         AddEventStart(name, id);
-        AddObject(members);
+        using (Utf8JsonWriter json = NewWriter())
+            JsonSerializer.Serialize(json, data, type);
         Add("\n\n"u8);
     }
 

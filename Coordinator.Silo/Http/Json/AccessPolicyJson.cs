@@ -1,10 +1,11 @@
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
 /// <summary>The access policy as JSON: read as it is written.</summary>
-internal static class AccessPolicyJson
+internal sealed record AccessPolicyJson(
+    bool Enabled, long Version, int AuditKept, IEnumerable<RoleJson> Roles, IEnumerable<BindingJson> Bindings, IEnumerable<JsonObject> Quotas)
 {
     private static readonly Permission[] Permissions = [.. Enum.GetValues<Permission>().Where(one => one != Permission.None)];
 
@@ -32,60 +33,11 @@ internal static class AccessPolicyJson
         return policy;
     }
 
-    public static void Write(Utf8JsonWriter json, AccessPolicy policy)
-    {
-        json.WriteBoolean("enabled", policy.Enabled);
-        json.WriteNumber("version", policy.Version);
-        json.WriteNumber("auditKept", policy.AuditKept);
-        json.WriteStartArray("roles");
-        foreach (AccessRole role in policy.Roles)
-        {
-            json.WriteStartObject();
-            json.WriteString("name", role.Name);
-            WriteGrants(json, role.Grants);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-        json.WriteStartArray("bindings");
-        foreach (AccessBinding binding in policy.Bindings)
-        {
-            json.WriteStartObject();
-            json.WriteString("role", binding.Role);
-            WriteTexts(json, "identities", binding.Identities);
-            WriteTexts(json, "groups", binding.Groups);
-            json.WriteBoolean("everybody", binding.Everybody);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-        json.WriteStartArray("quotas");
-        foreach (AccessQuota quota in policy.Quotas)
-            QuotaJson.Write(json, quota);
-        json.WriteEndArray();
-    }
-
-    /// <param name="policy">As far as it is about one caller.</param>
-    public static void WriteRights(Utf8JsonWriter json, AccessPolicy policy)
-    {
-        json.WriteBoolean("enabled", policy.Enabled);
-        if (policy.Enabled)
-            WriteGrants(json, policy.Roles.SelectMany(role => role.Grants));
-    }
-
-    private static void WriteGrants(Utf8JsonWriter json, IEnumerable<AccessGrant> grants)
-    {
-        json.WriteStartArray("grants");
-        foreach (AccessGrant grant in grants)
-            Write(json, grant);
-        json.WriteEndArray();
-    }
-
-    public static void WriteTexts(Utf8JsonWriter json, string name, IEnumerable<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (string text in texts)
-            json.WriteStringValue(text);
-        json.WriteEndArray();
-    }
+    public static AccessPolicyJson Of(AccessPolicy policy) => new(
+        policy.Enabled, policy.Version, policy.AuditKept,
+        policy.Roles.Select(role => new RoleJson(role.Name, role.Grants.Select(GrantJson.Of))),
+        policy.Bindings.Select(binding => new BindingJson(binding.Role, binding.Identities, binding.Groups, binding.Everybody)),
+        policy.Quotas.Select(QuotaJson.Of));
 
     private static AccessRole ReadRole(RequestFields fields)
     {
@@ -117,15 +69,6 @@ internal static class AccessPolicyJson
         return [.. read];
     }
 
-    private static void Write(Utf8JsonWriter json, AccessGrant grant)
-    {
-        json.WriteStartObject();
-        WriteTexts(json, "permissions", grant.Permissions.Select(NameOf));
-        WriteTexts(json, "kinds", grant.Kinds.Select(NameOf));
-        json.WriteString("prefix", grant.Prefix);
-        json.WriteEndObject();
-    }
-
     /// <summary>Of a permission or a kind, as people write it in a policy.</summary>
     public static string NameOf<T>(T value)
         where T : struct, Enum => value.ToString().ToLowerInvariant();
@@ -136,4 +79,14 @@ internal static class AccessPolicyJson
             whole.Refuse(refusal.Code, refusal.Message);
         return read;
     }
+}
+
+internal sealed record RoleJson(string Name, IEnumerable<GrantJson> Grants);
+
+internal sealed record BindingJson(string Role, IEnumerable<string> Identities, IEnumerable<string> Groups, bool Everybody);
+
+internal sealed record GrantJson(IEnumerable<string> Permissions, IEnumerable<string> Kinds, string Prefix)
+{
+    public static GrantJson Of(AccessGrant grant) =>
+        new(grant.Permissions.Select(AccessPolicyJson.NameOf), grant.Kinds.Select(AccessPolicyJson.NameOf), grant.Prefix);
 }

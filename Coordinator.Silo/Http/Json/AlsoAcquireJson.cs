@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Google.Protobuf.Collections;
 
@@ -7,7 +6,7 @@ namespace Coordinator.Silo.Http;
 /// <summary>
 /// The field "also" of an acquire and of its answer: further resources, acquired together with the first, all or none.
 /// </summary>
-internal static class AlsoAcquireJson
+internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
 {
     public static List<AlsoAcquire> Read(RequestFields fields)
     {
@@ -21,22 +20,9 @@ internal static class AlsoAcquireJson
         return also;
     }
 
-    public static void Write(Utf8JsonWriter json, RepeatedField<AlsoAcquire> also, CommandResult result)
-    {
-        if (also.Count == 0)
-            return;
-        json.WriteStartArray("also");
-        for (int i = 0; i < also.Count; i++)
-        {
-            json.WriteStartObject();
-            json.WriteString("kind", HoldingJson.KindName(also[i].Kind));
-            json.WriteString("name", also[i].Name);
-            if (i < result.AlsoFloors.Count)
-                json.WriteNumber("floor", result.AlsoFloors[i]);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-    }
+    public static IEnumerable<AlsoAcquireJson>? Of(RepeatedField<AlsoAcquire> also, CommandResult result) => also.Count == 0
+        ? null
+        : also.Select((one, i) => new AlsoAcquireJson(HoldingJson.KindName(one.Kind), one.Name, i < result.AlsoFloors.Count ? result.AlsoFloors[i] : null));
 
     private static AlsoAcquire ReadOne(RequestFields fields)
     {

@@ -1,19 +1,34 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
 /// <summary>How a key with its value is shown in answers.</summary>
-internal static class ConfigJson
+/// <remarks>Uses the writer directly, so that values are not copied and a watch can send them in pieces.</remarks>
+internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
 {
     /// <summary>Bytes of a value that are written at a time; escaped they grow sixfold at most.</summary>
     private const int SegmentBytes = 8 * 1024;
 
-    public static void Write(Utf8JsonWriter json, SessionIdFormat sessions, ConfigEntry entry, bool withValue)
+    public override ConfigEntryJson Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        throw new NotSupportedException("A configuration entry can only be serialized.");
+
+    public override void Write(Utf8JsonWriter writer, ConfigEntryJson value, JsonSerializerOptions options)
     {
-        json.WriteString("key", entry.Key);
-        WriteState(json, sessions, entry, withValue);
+        if (value.Entry is not { } entry)
+        {
+            writer.WriteNullValue();
+            return;
+        }
+        writer.WriteStartObject();
+        writer.WriteString(value.IsFolder ? "folder" : "key", entry.Key);
+        if (!value.IsFolder)
+            WriteState(writer, value.Sessions, entry, value.WithValue && !value.IsHidden);
+        if (value.IsHidden)
+            writer.WriteBoolean("secret", true);
+        writer.WriteEndObject();
     }
 
     /// <summary>
@@ -76,9 +91,10 @@ internal static class ConfigJson
         json.WriteNumber("version", entry.Version);
         json.WriteNumber("createRevision", entry.CreateRevision);
         json.WriteNumber("modifyRevision", entry.ModifyRevision);
-        json.WriteTime("modifiedAt", entry.ModifyUnixMs);
+        if (JsonFormat.Time(entry.ModifyUnixMs) is { } modifiedAt)
+            json.WriteString("modifiedAt", modifiedAt);
         if (entry.SessionId != 0)
-            json.WriteSession("sessionId", sessions, entry.SessionId);
+            json.WriteString("sessionId", sessions.Format(entry.SessionId));
         // The bytes alone decide: UTF-8 is written as text, anything else as base64 under another name.
         if (withValue && Utf8.IsValid(entry.Value.Span))
             json.WriteString("value", entry.Value.Span);
@@ -86,3 +102,7 @@ internal static class ConfigJson
             json.WriteBase64String("valueBase64", entry.Value.Span);
     }
 }
+
+/// <summary>A key in a response. A missing entry is serialized as JSON null.</summary>
+[JsonConverter(typeof(ConfigJson))]
+internal sealed record ConfigEntryJson(SessionIdFormat Sessions, ConfigEntry? Entry, bool WithValue, bool IsHidden = false, bool IsFolder = false);

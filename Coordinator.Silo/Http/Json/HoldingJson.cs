@@ -1,10 +1,12 @@
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
 /// <summary>A lock, semaphore, election or lease as JSON members: who holds it, and who waits, first in line first.</summary>
-internal static class HoldingJson
+internal sealed record HoldingJson(
+    string? Kind, string Name, long? Limit, decimal? LockDelaySeconds, IEnumerable<HolderJson> Holders, long? HoldersLeftOut,
+    IEnumerable<WaiterJson>? Waiters, long? WaitersLeftOut)
 {
     public static string KindName(HoldingKind kind) => kind switch
     {
@@ -25,95 +27,56 @@ internal static class HoldingJson
         return null;
     }
 
-    public static void Write(Utf8JsonWriter json, SessionIdFormat sessions, LockInfo info)
-    {
-        json.WriteString("name", info.Name);
-        if (info.Kind == HoldingKind.Semaphore)
-            json.WriteNumber("limit", info.Limit);
-        if (info.DelayUs > 0)
-            json.WriteSeconds("lockDelaySeconds", info.DelayUs);
-        json.WriteStartArray("holders");
-        foreach (LockHolder holder in info.Holders)
-            WriteHolder(json, sessions, info.Kind, holder);
-        json.WriteEndArray();
-        if (info.HoldersLeftOut > 0)
-            json.WriteNumber("holdersLeftOut", info.HoldersLeftOut);
-        if (info.Kind == HoldingKind.Lease)
-            return;
-        json.WriteStartArray("waiters");
-        foreach (LockWaiter waiter in info.Waiters)
-            WriteWaiter(json, sessions, info.Kind, waiter);
-        json.WriteEndArray();
-        if (info.WaitersLeftOut > 0)
-            json.WriteNumber("waitersLeftOut", info.WaitersLeftOut);
-    }
+    public static HoldingJson Of(SessionIdFormat sessions, LockInfo info, bool withKind = false) => new(
+        withKind ? KindName(info.Kind) : null, info.Name,
+        Limit: info.Kind == HoldingKind.Semaphore ? info.Limit : null,
+        LockDelaySeconds: info.DelayUs > 0 ? JsonFormat.Seconds(info.DelayUs) : null,
+        info.Holders.Select(holder => HolderJson.Of(sessions, info.Kind, holder)), JsonFormat.OmitZero(info.HoldersLeftOut),
+        info.Kind == HoldingKind.Lease ? null : info.Waiters.Select(waiter => WaiterJson.Of(sessions, info.Kind, waiter)),
+        JsonFormat.OmitZero(info.WaitersLeftOut));
 
-    public static void WriteRemaining(Utf8JsonWriter json, long remainingUs)
-    {
-        if (remainingUs < 0)
-            json.WriteString("remainingSeconds", HoldingResource.Unbounded);
-        else
-            json.WriteSeconds("remainingSeconds", remainingUs);
-    }
+    /// <summary>The remaining time of a wait: a number of seconds, or the string "unbounded".</summary>
+    public static JsonValue Remaining(long remainingUs) =>
+        remainingUs < 0 ? JsonValue.Create(HoldingResource.Unbounded) : JsonValue.Create(JsonFormat.Seconds(remainingUs));
 
-    private static void WriteHolder(Utf8JsonWriter json, SessionIdFormat sessions, HoldingKind kind, LockHolder holder)
-    {
-        json.WriteStartObject();
-        if (kind == HoldingKind.Lease)
-            json.WriteId("leaseId", holder.Token);
-        else
-            json.WriteSession("sessionId", sessions, holder.SessionId);
-        json.WriteNumber("token", holder.Token);
-        json.WriteTime("since", holder.SinceUnixMs);
-        json.WriteSeconds("heldSeconds", holder.HeldUs);
-        json.WriteString(kind == HoldingKind.Lease ? "owner" : "label", holder.Label);
-        if (kind != HoldingKind.Lease)
-            json.WriteString("sessionMetadata", holder.SessionMetadata);
-        if (holder.RemainingUs >= 0)
-            json.WriteSeconds("remainingSeconds", holder.RemainingUs);
-        if (holder.Holds > 1)
-            json.WriteNumber("holds", holder.Holds);
-        // An exclusive holding's floor is its own token.
-        if (holder.Floor != 0 && holder.Floor != holder.Token)
-            json.WriteNumber("floor", holder.Floor);
-        if (holder.ReleaseRequested)
-        {
-            json.WriteString("releaseRequested", holder.ReleaseReason);
-            json.WriteSeconds("releaseRequestedSeconds", holder.ReleaseRequestedUs);
-        }
-        WriteKind(json, kind, ModeOf(holder.Shared, holder.Upgradeable), holder.Permits, holder.Value, holder.TraceId);
-        json.WriteEndObject();
-    }
-
-    private static void WriteWaiter(Utf8JsonWriter json, SessionIdFormat sessions, HoldingKind kind, LockWaiter waiter)
-    {
-        json.WriteStartObject();
-        json.WriteSession("sessionId", sessions, waiter.SessionId);
-        json.WriteNumber("entryIndex", waiter.EntryIndex);
-        json.WriteSeconds("waitedSeconds", waiter.WaitedUs);
-        WriteRemaining(json, waiter.RemainingUs);
-        json.WriteString("label", waiter.Label);
-        json.WriteString("sessionMetadata", waiter.SessionMetadata);
-        if (waiter.Resources > 1)
-            json.WriteNumber("resources", waiter.Resources);
-        string mode = waiter.Upgrade ? "upgrade" : ModeOf(waiter.Shared, waiter.Upgradeable);
-        WriteKind(json, kind, mode, waiter.Permits, waiter.Value, waiter.TraceId);
-        json.WriteEndObject();
-    }
-
-    private static string ModeOf(bool isShared, bool isUpgradeable) =>
+    public static string ModeOf(bool isShared, bool isUpgradeable) =>
         isUpgradeable ? "upgradeable" : isShared ? "shared" : "exclusive";
+}
 
-    private static void WriteKind(
-        Utf8JsonWriter json, HoldingKind kind, string mode, int permits, string value, string traceId)
-    {
-        if (kind == HoldingKind.Lock)
-            json.WriteString("mode", mode);
-        else if (kind == HoldingKind.Semaphore)
-            json.WriteNumber("permits", permits);
-        else if (kind == HoldingKind.Election)
-            json.WriteString("value", value);
-        if (traceId.Length > 0)
-            json.WriteString("traceId", traceId);
-    }
+internal sealed record HolderJson(
+    string? LeaseId, string? SessionId, long Token, DateTimeOffset? Since, decimal HeldSeconds, string? Owner, string? Label, string? SessionMetadata,
+    decimal? RemainingSeconds, long? Holds, long? Floor, string? ReleaseRequested, decimal? ReleaseRequestedSeconds,
+    string? Mode, long? Permits, string? Value, string? TraceId)
+{
+    public static HolderJson Of(SessionIdFormat sessions, HoldingKind kind, LockHolder holder) => new(
+        LeaseId: kind == HoldingKind.Lease ? JsonFormat.Id(holder.Token) : null,
+        SessionId: kind != HoldingKind.Lease ? sessions.Format(holder.SessionId) : null,
+        holder.Token, JsonFormat.Time(holder.SinceUnixMs), JsonFormat.Seconds(holder.HeldUs),
+        Owner: kind == HoldingKind.Lease ? holder.Label : null,
+        Label: kind != HoldingKind.Lease ? holder.Label : null,
+        SessionMetadata: kind != HoldingKind.Lease ? holder.SessionMetadata : null,
+        RemainingSeconds: holder.RemainingUs >= 0 ? JsonFormat.Seconds(holder.RemainingUs) : null,
+        Holds: holder.Holds > 1 ? holder.Holds : null,
+        // An exclusive holding's floor is its own token.
+        Floor: holder.Floor != 0 && holder.Floor != holder.Token ? holder.Floor : null,
+        ReleaseRequested: holder.ReleaseRequested ? holder.ReleaseReason : null,
+        ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonFormat.Seconds(holder.ReleaseRequestedUs) : null,
+        Mode: kind == HoldingKind.Lock ? HoldingJson.ModeOf(holder.Shared, holder.Upgradeable) : null,
+        Permits: kind == HoldingKind.Semaphore ? holder.Permits : null,
+        Value: kind == HoldingKind.Election ? holder.Value : null,
+        JsonFormat.OmitEmpty(holder.TraceId));
+}
+
+internal sealed record WaiterJson(
+    string SessionId, long EntryIndex, decimal WaitedSeconds, JsonValue RemainingSeconds, string Label, string SessionMetadata, long? Resources,
+    string? Mode, long? Permits, string? Value, string? TraceId)
+{
+    public static WaiterJson Of(SessionIdFormat sessions, HoldingKind kind, LockWaiter waiter) => new(
+        sessions.Format(waiter.SessionId), waiter.EntryIndex, JsonFormat.Seconds(waiter.WaitedUs), HoldingJson.Remaining(waiter.RemainingUs),
+        waiter.Label, waiter.SessionMetadata,
+        Resources: waiter.Resources > 1 ? waiter.Resources : null,
+        Mode: kind != HoldingKind.Lock ? null : waiter.Upgrade ? "upgrade" : HoldingJson.ModeOf(waiter.Shared, waiter.Upgradeable),
+        Permits: kind == HoldingKind.Semaphore ? waiter.Permits : null,
+        Value: kind == HoldingKind.Election ? waiter.Value : null,
+        JsonFormat.OmitEmpty(waiter.TraceId));
 }

@@ -1,10 +1,12 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
 /// <summary>A scheduled job as JSON members: its schedule, its runs, and who can run it.</summary>
-internal static class JobJson
+internal sealed record JobJson(
+    string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
+    decimal? LastSuccessAgoSeconds, RunJson? Run, RunJson? Pending, IEnumerable<RunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
+    bool Followed, bool Once)
 {
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
@@ -15,68 +17,37 @@ internal static class JobJson
         ["lost"] = RunOutcome.Lost,
     };
 
-    public static void Write(Utf8JsonWriter json, JobInfo job)
-    {
-        json.WriteString("name", job.Name);
-        json.WriteString("schedule", job.Schedule);
-        json.WriteNumber("scheduleVersion", job.ScheduleVersion);
-        json.WriteTime("scheduleSince", job.ScheduleSinceUnixMs);
-        json.WriteBoolean("paused", job.Paused);
-        json.WriteTime("dueAfter", job.DueAfterUnixMs);
-        json.WriteTime("nextDueAt", job.NextDueUnixMs);
-        if (job.LastSuccessUs >= 0)
-            json.WriteSeconds("lastSuccessAgoSeconds", job.LastSuccessUs);
-        if (job.Run is { } run)
-        {
-            json.WriteStartObject("run");
-            WriteRun(json, run);
-            json.WriteSeconds("runningSeconds", run.StartedAgoUs);
-            json.WriteEndObject();
-        }
-        if (job.Pending is { } pending)
-        {
-            json.WriteStartObject("pending");
-            WriteAttempt(json, pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor);
-            json.WriteSeconds("waitSeconds", pending.WaitUs);
-            json.WriteEndObject();
-        }
-        json.WriteStartArray("runs");
-        foreach (JobRunInfo past in job.Runs)
-            WritePast(json, past);
-        json.WriteEndArray();
-        json.WriteNumber("instanceCount", job.InstanceCount);
-        AccessPolicyJson.WriteTexts(json, "instances", job.Instances);
-        json.WriteBoolean("followed", job.Followed);
-        json.WriteBoolean("once", job.Once);
-    }
+    public static JobJson Of(JobInfo job) => new(
+        job.Name, job.Schedule, job.ScheduleVersion, JsonFormat.Time(job.ScheduleSinceUnixMs), job.Paused,
+        JsonFormat.Time(job.DueAfterUnixMs), JsonFormat.Time(job.NextDueUnixMs),
+        LastSuccessAgoSeconds: job.LastSuccessUs >= 0 ? JsonFormat.Seconds(job.LastSuccessUs) : null,
+        Run: job.Run is { } run ? Started(run) with { RunningSeconds = JsonFormat.Seconds(run.StartedAgoUs) } : null,
+        Pending: job.Pending is { } pending
+            ? Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with { WaitSeconds = JsonFormat.Seconds(pending.WaitUs) }
+            : null,
+        job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once);
 
-    private static void WritePast(Utf8JsonWriter json, JobRunInfo past)
+    private static RunJson Ended(JobRunInfo past) => Started(past) with
     {
-        json.WriteStartObject();
-        WriteRun(json, past);
-        json.WriteTime("endedAt", past.EndedUnixMs);
-        json.WriteSeconds("tookSeconds", past.TookUs);
-        json.WriteString("outcome", Outcomes.First(outcome => outcome.Value == past.Outcome).Key);
-        if (past.Message.Length > 0)
-            json.WriteString("message", past.Message);
-        json.WriteEndObject();
-    }
+        EndedAt = JsonFormat.Time(past.EndedUnixMs),
+        TookSeconds = JsonFormat.Seconds(past.TookUs),
+        Outcome = Outcomes.First(outcome => outcome.Value == past.Outcome).Key,
+        Message = JsonFormat.OmitEmpty(past.Message),
+    };
 
-    private static void WriteRun(Utf8JsonWriter json, JobRunInfo run)
+    private static RunJson Started(JobRunInfo run) => Attempt(run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor) with
     {
-        WriteAttempt(json, run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor);
-        json.WriteNumber("token", run.Token);
-        json.WriteString("instance", run.Instance);
-        json.WriteTime("startedAt", run.StartedUnixMs);
-    }
+        Token = run.Token,
+        Instance = run.Instance,
+        StartedAt = JsonFormat.Time(run.StartedUnixMs),
+    };
 
-    private static void WriteAttempt(Utf8JsonWriter json, long dueUnixMs, int attempt, int failures, bool isAskedFor)
-    {
-        json.WriteTime("dueAt", dueUnixMs);
-        json.WriteNumber("attempt", attempt);
-        if (failures > 0)
-            json.WriteNumber("failures", failures);
-        if (isAskedFor)
-            json.WriteBoolean("askedFor", true);
-    }
+    private static RunJson Attempt(long dueUnixMs, int attempt, int failures, bool isAskedFor) =>
+        new(JsonFormat.Time(dueUnixMs), attempt, JsonFormat.OmitZero(failures), isAskedFor ? true : null);
 }
+
+/// <summary>A pending, current or past run of a job.</summary>
+internal sealed record RunJson(
+    DateTimeOffset? DueAt, int Attempt, long? Failures, bool? AskedFor, decimal? WaitSeconds = null,
+    long? Token = null, string? Instance = null, DateTimeOffset? StartedAt = null, decimal? RunningSeconds = null,
+    DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null);

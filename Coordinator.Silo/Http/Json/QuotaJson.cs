@@ -1,9 +1,10 @@
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
 /// <summary>Quotas as JSON: of the access policy, what there is, and the one that a request would have exceeded.</summary>
+/// <remarks>Limits and usage are not records, because the quota kinds are their property names.</remarks>
 internal static class QuotaJson
 {
     private static readonly QuotaKind[] Kinds = Enum.GetValues<QuotaKind>();
@@ -26,54 +27,37 @@ internal static class QuotaJson
         return quota;
     }
 
-    public static void Write(Utf8JsonWriter json, AccessQuota quota)
+    public static JsonObject Of(AccessQuota quota)
     {
-        json.WriteStartObject();
-        if (quota.HasPrefix)
-        {
-            json.WriteString("prefix", quota.Prefix);
-        }
-        else
-        {
-            AccessPolicyJson.WriteTexts(json, "identities", quota.Identities);
-            AccessPolicyJson.WriteTexts(json, "groups", quota.Groups);
-            json.WriteBoolean("everybody", quota.Everybody);
-        }
+        JsonObject json = quota.HasPrefix
+            ? new() { ["prefix"] = quota.Prefix }
+            : new() { ["identities"] = ArrayOf(quota.Identities), ["groups"] = ArrayOf(quota.Groups), ["everybody"] = quota.Everybody };
         foreach (QuotaLimit limit in quota.Limits)
-            json.WriteNumber(NameOf(limit.Kind), limit.Limit);
-        json.WriteEndObject();
+            json[NameOf(limit.Kind)] = limit.Limit;
+        return json;
     }
 
     /// <param name="watchesOf">How many an identity has at this silo.</param>
-    public static void Write(Utf8JsonWriter json, QuotaUse use, Func<string, int> watchesOf)
+    public static JsonObject Of(QuotaUse use, Func<string, int> watchesOf)
     {
-        json.WriteStartObject();
-        if (use.HasPrefix)
-            json.WriteString("prefix", use.Prefix);
-        else
-            json.WriteString("identity", use.Identity);
+        JsonObject json = use.HasPrefix ? new() { ["prefix"] = use.Prefix } : new() { ["identity"] = use.Identity };
         foreach (QuotaAmount amount in use.Amounts)
         {
-            json.WriteStartObject(NameOf(amount.Kind));
-            json.WriteNumber("used", amount.Kind == QuotaKind.Watches ? watchesOf(use.Identity) : amount.Used);
+            JsonObject usage = new() { ["used"] = amount.Kind == QuotaKind.Watches ? watchesOf(use.Identity) : amount.Used };
             if (amount.HasLimit)
-                json.WriteNumber("limit", amount.Limit);
-            json.WriteEndObject();
+                usage["limit"] = amount.Limit;
+            json[NameOf(amount.Kind)] = usage;
         }
-        json.WriteEndObject();
-    }
-
-    public static void Write(Utf8JsonWriter json, ExceededQuota quota)
-    {
-        json.WriteStartObject("quota");
-        if (quota.HasPrefix)
-            json.WriteString("prefix", quota.Prefix);
-        else
-            json.WriteString("identity", quota.Identity);
-        json.WriteString("kind", NameOf(quota.Kind));
-        json.WriteNumber("limit", quota.Limit);
-        json.WriteEndObject();
+        return json;
     }
 
     public static string NameOf(QuotaKind kind) => kind.ToString().ToLowerInvariant();
+
+    private static JsonArray ArrayOf(IEnumerable<string> texts) => new([.. texts.Select(text => JsonValue.Create(text))]);
+}
+
+internal sealed record ExceededQuotaJson(string? Prefix, string? Identity, string Kind, long Limit)
+{
+    public static ExceededQuotaJson Of(ExceededQuota quota) =>
+        new(quota.HasPrefix ? quota.Prefix : null, quota.HasPrefix ? null : quota.Identity, QuotaJson.NameOf(quota.Kind), quota.Limit);
 }

@@ -1,54 +1,28 @@
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
 /// <summary>A session as JSON members.</summary>
-internal static class SessionJson
+internal sealed record SessionJson(
+    string SessionId, decimal TtlSeconds, decimal RemainingSeconds, decimal AgeSeconds, string Metadata, string Caller, IEnumerable<string> Locks,
+    int Waiting, IEnumerable<SessionHoldingJson>? Holdings = null, IEnumerable<SessionWaitJson>? WaitsFor = null)
 {
-    public static void Write(Utf8JsonWriter json, SessionIdFormat sessions, SessionInfo session)
-    {
-        json.WriteSession("sessionId", sessions, session.SessionId);
-        json.WriteSeconds("ttlSeconds", session.TtlUs);
-        json.WriteSeconds("remainingSeconds", session.RemainingUs);
-        json.WriteSeconds("ageSeconds", session.AgeUs);
-        json.WriteString("metadata", session.Metadata);
-        json.WriteString("caller", session.Caller);
-        json.WriteStartArray("locks");
-        foreach (string name in session.Locks)
-            json.WriteStringValue(name);
-        json.WriteEndArray();
-        json.WriteNumber("waiting", session.Waiting);
-    }
+    public static SessionJson Of(SessionIdFormat sessions, SessionInfo session) => new(
+        sessions.Format(session.SessionId), JsonFormat.Seconds(session.TtlUs), JsonFormat.Seconds(session.RemainingUs), JsonFormat.Seconds(session.AgeUs),
+        session.Metadata, session.Caller, session.Locks, session.Waiting);
 
     /// <summary>All that it holds and waits for; where one session alone is shown.</summary>
-    public static void WriteHoldings(Utf8JsonWriter json, SessionInfo session)
+    public static SessionJson WithHoldings(SessionIdFormat sessions, SessionInfo session) => Of(sessions, session) with
     {
-        json.WriteStartArray("holdings");
-        foreach (SessionHolding holding in session.Holdings)
-        {
-            json.WriteStartObject();
-            json.WriteString("kind", HoldingJson.KindName(holding.Kind));
-            json.WriteString("name", holding.Name);
-            json.WriteNumber("token", holding.Token);
-            if (holding.RequestId != 0)
-                json.WriteNumber("requestId", holding.RequestId);
-            if (holding.ReleaseRequested)
-                json.WriteString("releaseRequested", holding.ReleaseReason);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-        json.WriteStartArray("waitsFor");
-        foreach (SessionWait wait in session.Waits)
-        {
-            json.WriteStartObject();
-            json.WriteString("kind", HoldingJson.KindName(wait.Kind));
-            json.WriteString("name", wait.Name);
-            json.WriteNumber("entryIndex", wait.EntryIndex);
-            json.WriteSeconds("waitedSeconds", wait.WaitedUs);
-            HoldingJson.WriteRemaining(json, wait.RemainingUs);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-    }
+        Holdings = session.Holdings.Select(holding => new SessionHoldingJson(
+            HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonFormat.OmitZero(holding.RequestId),
+            holding.ReleaseRequested ? holding.ReleaseReason : null)),
+        WaitsFor = session.Waits.Select(wait => new SessionWaitJson(
+            HoldingJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonFormat.Seconds(wait.WaitedUs), HoldingJson.Remaining(wait.RemainingUs))),
+    };
 }
+
+internal sealed record SessionHoldingJson(string Kind, string Name, long Token, long? RequestId, string? ReleaseRequested);
+
+internal sealed record SessionWaitJson(string Kind, string Name, long EntryIndex, decimal WaitedSeconds, JsonValue RemainingSeconds);

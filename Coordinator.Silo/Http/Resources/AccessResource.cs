@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
 using Coordinator.Silo.Access;
@@ -23,7 +24,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
         fields.RequireGroup(0, "the access policy");
         Query query = new() { GetAccessPolicy = new GetAccessPolicy() };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
-            await Answers.WriteAsync(context, json => AccessPolicyJson.Write(json, answer.AccessPolicy));
+            await Answers.WriteAsync(context, ResponseJson.Default.AccessPolicyJson, AccessPolicyJson.Of(answer.AccessPolicy));
     }
 
     /// <summary>
@@ -74,7 +75,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
             group++;
             taken = Math.Max(taken, group);
         }
-        await Answers.WriteAsync(context, json => json.WriteNumber("version", put.Policy.Version));
+        await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(Version: put.Policy.Version));
     }
 
     private static string DescribeHalfDone(int taken, int group, CommandAnswer refusal)
@@ -122,15 +123,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
         }
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListQuotas = list }, fields) is not { } answer)
             return;
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteBoolean("enforced", answer.QuotasEnforced);
-            json.WriteStartArray("quotas");
-            foreach (QuotaUse use in answer.Quotas)
-                QuotaJson.Write(json, use, gateway.WatchesOf);
-            json.WriteEndArray();
-            json.WriteBoolean("more", answer.More);
-        });
+        await Answers.WriteAsync(context, ResponseJson.Default.QuotaPageJson, new(
+            answer.QuotasEnforced, answer.Quotas.Select(use => QuotaJson.Of(use, gateway.WatchesOf)), answer.More));
     }
 
     /// <summary>What he may do is the group's to tell: while this silo can't find that out, it says who he is alone.</summary>
@@ -140,13 +134,13 @@ internal sealed class AccessResource(CheckedGateway gateway)
         Identity identity = caller.Identity;
         QueryAnswer rights = await gateway.QueryAsync(
             0, new Query { Serializable = true, CheckAccess = new CheckAccess() }, caller, context.RequestAborted);
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteString("identity", identity.Name);
-            AccessPolicyJson.WriteTexts(json, "groups", identity.Groups);
-            json.WriteBoolean("operator", identity.Operator);
-            if (rights is { Error: ErrorCode.Ok, AccessPolicy: { } policy })
-                AccessPolicyJson.WriteRights(json, policy);
-        });
+        AccessPolicy? policy = rights.Error == ErrorCode.Ok ? rights.AccessPolicy : null;
+        await Answers.WriteAsync(context, ResponseJson.Default.CallerJson, new(
+            identity.Name, identity.Groups, identity.Operator, policy?.Enabled,
+            policy is { Enabled: true } ? policy.Roles.SelectMany(role => role.Grants).Select(GrantJson.Of) : null));
     }
 }
+
+internal sealed record QuotaPageJson(bool Enforced, IEnumerable<JsonObject> Quotas, bool More);
+
+internal sealed record CallerJson(string Identity, IEnumerable<string> Groups, bool Operator, bool? Enabled, IEnumerable<GrantJson>? Grants);

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 
@@ -38,13 +38,8 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         fields.RequireGroup(0, "access tokens");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateAccessToken = create }, fields) is not { Result: var result })
             return;
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteString("token", token);
-            json.WriteId("tokenId", result.Token);
-            json.WriteString("identity", create.Identity);
-            WriteEnd(json, create.ExpiresUnixMs);
-        });
+        await Answers.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
+            token, JsonFormat.Id(result.Token), create.Identity, ExpiryOf(create.ExpiresUnixMs)));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -57,16 +52,7 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         };
         fields.RequireGroup(0, "access tokens");
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAccessTokens = list }, fields) is { } answer)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteStartArray("tokens");
-                foreach (AccessTokenInfo token in answer.AccessTokens)
-                    Write(json, token);
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(answer.AccessTokens.Select(ToJson), answer.More));
     }
 
     private async Task EndAsync(HttpContext context, RequestTarget target, string[] parameters)
@@ -77,35 +63,24 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         fields.RequireGroup(0, "access tokens");
         Command command = new() { EndAccessToken = new EndAccessToken { TokenId = id } };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteId("tokenId", id);
-                json.WriteBoolean("ended", true);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));
     }
 
-    private static void Write(Utf8JsonWriter json, AccessTokenInfo token)
-    {
-        json.WriteStartObject();
-        json.WriteId("tokenId", token.TokenId);
-        json.WriteString("identity", token.Identity);
-        AccessPolicyJson.WriteTexts(json, "groups", token.Groups);
-        json.WriteString("createdAt", TimeOf(token.CreatedUnixMs));
-        json.WriteString("createdBy", token.CreatedBy);
-        WriteEnd(json, token.ExpiresUnixMs);
-        json.WriteString("note", token.Note);
-        json.WriteEndObject();
-    }
+    private static TokenJson ToJson(AccessTokenInfo token) => new(
+        JsonFormat.Id(token.TokenId), token.Identity, token.Groups, TimeOf(token.CreatedUnixMs), token.CreatedBy, ExpiryOf(token.ExpiresUnixMs), token.Note);
 
-    private static void WriteEnd(Utf8JsonWriter json, long expiresUnixMs)
-    {
-        if (expiresUnixMs == 0)
-            json.WriteNull("expiresAt");
-        else
-            json.WriteString("expiresAt", TimeOf(expiresUnixMs));
-    }
+    private static DateTimeOffset? ExpiryOf(long expiresUnixMs) => expiresUnixMs == 0 ? null : TimeOf(expiresUnixMs);
 
     private static DateTimeOffset TimeOf(long unixMs) => DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(unixMs, AccessRules.UnixMsMax));
 }
+
+internal sealed record NewTokenJson(
+    string Token, string TokenId, string Identity, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? ExpiresAt);
+
+internal sealed record EndedTokenJson(string TokenId, bool Ended);
+
+internal sealed record TokenPageJson(IEnumerable<TokenJson> Tokens, bool More);
+
+internal sealed record TokenJson(
+    string TokenId, string Identity, IEnumerable<string> Groups, DateTimeOffset CreatedAt, string CreatedBy,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? ExpiresAt, string Note);

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 
@@ -32,16 +31,7 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refus
             NewestFirst = fields.Choice("order", "oldest", "newest") == "newest",
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } answer)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteStartArray("changes");
-                foreach (AuditRecord record in answer.Audit)
-                    Write(json, record);
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(answer.Audit.Select(AuditRecordJson.Of), answer.More));
     }
 
     /// <summary>The right to read the audit log is the group's to tell.</summary>
@@ -52,44 +42,22 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refus
         Query query = new() { CheckAccess = new CheckAccess { Permission = Permission.Administer } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is null)
             return;
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteStartArray("refusals");
-            foreach (AccessRefusal refusal in refusals.Latest())
-            {
-                json.WriteStartObject();
-                json.WriteString("caller", refusal.Caller);
-                json.WriteString("address", refusal.Address);
-                json.WriteString("what", refusal.What);
-                json.WriteString("code", refusal.Code.ToString());
-                json.WriteNumber("count", refusal.Count);
-                json.WriteString("firstAt", refusal.FirstAt);
-                json.WriteString("lastAt", refusal.LastAt);
-                json.WriteEndObject();
-            }
-            json.WriteEndArray();
-        });
-    }
-
-    private static void Write(Utf8JsonWriter json, AuditRecord record)
-    {
-        json.WriteStartObject();
-        WriteMembers(json, record);
-        json.WriteEndObject();
-    }
-
-    public static void WriteMembers(Utf8JsonWriter json, AuditRecord record)
-    {
-        json.WriteNumber("number", record.Number);
-        json.WriteNumber("index", record.EntryIndex);
-        json.WriteWhen(record.UnixMs, record.AgoUs);
-        json.WriteString("caller", record.Caller);
-        json.WriteString("address", record.Address);
-        json.WriteString("sessionMetadata", record.SessionMetadata);
-        json.WriteString("action", record.Action);
-        json.WriteString("name", record.Name);
-        json.WriteNumber("oldVersion", record.OldVersion);
-        json.WriteNumber("newVersion", record.NewVersion);
-        json.WriteString("hash", Convert.ToHexStringLower(record.Hash.Span));
+        await Answers.WriteAsync(context, ResponseJson.Default.RefusalListJson, new(refusals.Latest().Select(refusal => new RefusalJson(
+            refusal.Caller, refusal.Address, refusal.What, refusal.Code.ToString(), refusal.Count, refusal.FirstAt, refusal.LastAt))));
     }
 }
+
+internal sealed record AuditPageJson(IEnumerable<AuditRecordJson> Changes, bool More);
+
+internal sealed record AuditRecordJson(
+    long Number, long Index, DateTimeOffset? At, decimal AgoSeconds, string Caller, string Address, string SessionMetadata, string Action, string Name,
+    long OldVersion, long NewVersion, string Hash)
+{
+    public static AuditRecordJson Of(AuditRecord record) => new(
+        record.Number, record.EntryIndex, JsonFormat.Time(record.UnixMs), JsonFormat.SecondsAgo(record.UnixMs, record.AgoUs), record.Caller, record.Address,
+        record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span));
+}
+
+internal sealed record RefusalListJson(IEnumerable<RefusalJson> Refusals);
+
+internal sealed record RefusalJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);

@@ -52,7 +52,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     {
         fields.ReadGroup(gateway.Groups);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
-            await Answers.WriteAsync(context, json => json.WriteNumber("revision", result.Revision));
+            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
 
     private async Task PutAsync(HttpContext context, RequestTarget target, string key)
@@ -84,13 +84,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (expected.ModifyRevision is { } revision)
             command.PutConfig.ExpectedModifyRevision = revision;
         if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteNumber("revision", result.Revision);
-                json.WriteNumber("version", result.Version);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision, result.Version));
     }
 
     private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)
@@ -106,7 +100,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (fields.Validate() is { } refusal)
             await Problems.WriteAsync(context, refusal);
         else if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await Answers.WriteAsync(context, json => json.WriteNumber("revision", result.Revision));
+            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)
@@ -157,26 +151,9 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } answer
             && !EntityTag.TryAnswerNotModified(context, EntityTag.OfListing(answer.Position.Revision)))
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                if (list.CountOnly)
-                {
-                    json.WriteNumber("count", answer.Count);
-                    return;
-                }
-                json.WriteStartArray("entries");
-                foreach (ConfigEntry entry in answer.Entries)
-                {
-                    json.WriteStartObject();
-                    bool isHidden = !showsSecrets && gateway.IsSecret(entry);
-                    ConfigJson.Write(json, gateway.SessionsOf(answer.Position), entry, !list.KeysOnly && !isHidden);
-                    if (isHidden)
-                        json.WriteBoolean("secret", true);
-                    json.WriteEndObject();
-                }
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
+            IEnumerable<ConfigEntryJson> entries = answer.Entries.Select(entry =>
+                new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
+            await Answers.WriteAsync(context, ResponseJson.Default.ConfigPageJson, list.CountOnly ? new(Count: answer.Count) : new(entries, answer.More));
         }
     }
 
@@ -198,3 +175,5 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         text.Length <= Limits.LabelBytesMax && text.All(c => c is >= ' ' and <= '~')
         && MediaTypeHeaderValue.TryParse(text, out _);
 }
+
+internal sealed record ConfigPageJson(IEnumerable<ConfigEntryJson>? Entries = null, bool? More = null, long? Count = null);

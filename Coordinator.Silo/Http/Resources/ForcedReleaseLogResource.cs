@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 
@@ -21,34 +20,24 @@ internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListForcedReleases = list }, fields) is { } answer)
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteStartArray("forcedReleases");
-                foreach (ForcedRelease forced in answer.ForcedReleases)
-                    Write(json, gateway.SessionsOf(answer.Position), forced);
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.ForcedReleasePageJson, new(
+                answer.ForcedReleases.Select(forced => ToJson(gateway.SessionsOf(answer.Position), forced)), answer.More));
         }
     }
 
-    private static void Write(Utf8JsonWriter json, SessionIdFormat sessions, ForcedRelease forced)
-    {
-        json.WriteStartObject();
-        json.WriteNumber("number", forced.Number);
-        json.WriteNumber("index", forced.EntryIndex);
-        json.WriteWhen(forced.UnixMs, forced.AgoUs);
-        json.WriteString("kind", HoldingJson.KindName(forced.Kind));
-        json.WriteString("name", forced.Name);
-        if (forced.SessionId != 0)
-        {
-            json.WriteSession("sessionId", sessions, forced.SessionId);
-            json.WriteString("sessionMetadata", forced.SessionMetadata);
-        }
-        json.WriteNumber("token", forced.Token);
-        json.WriteString(forced.Kind == HoldingKind.Lease ? "owner" : "label", forced.Label);
-        json.WriteString("caller", forced.Caller);
-        json.WriteString("reason", forced.Reason);
-        json.WriteEndObject();
-    }
+    private static ForcedReleaseJson ToJson(SessionIdFormat sessions, ForcedRelease forced) => new(
+        forced.Number, forced.EntryIndex, JsonFormat.Time(forced.UnixMs), JsonFormat.SecondsAgo(forced.UnixMs, forced.AgoUs),
+        HoldingJson.KindName(forced.Kind), forced.Name,
+        SessionId: forced.SessionId != 0 ? sessions.Format(forced.SessionId) : null,
+        SessionMetadata: forced.SessionId != 0 ? forced.SessionMetadata : null,
+        forced.Token,
+        Owner: forced.Kind == HoldingKind.Lease ? forced.Label : null,
+        Label: forced.Kind != HoldingKind.Lease ? forced.Label : null,
+        forced.Caller, forced.Reason);
 }
+
+internal sealed record ForcedReleasePageJson(IEnumerable<ForcedReleaseJson> ForcedReleases, bool More);
+
+internal sealed record ForcedReleaseJson(
+    long Number, long Index, DateTimeOffset? At, decimal AgoSeconds, string Kind, string Name, string? SessionId, string? SessionMetadata, long Token,
+    string? Owner, string? Label, string Caller, string Reason);

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
-using System.Text.Json;
+using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 using Google.Protobuf;
@@ -30,7 +30,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestFields fields = QueryString.Read(target.Query);
         ClusterRequest request = new() { Group = group, Describe = new DescribeGroup() };
         if (await ExecuteAsync(context, fields, null, request) is { } answer)
-            await Answers.WriteAsync(context, json => WriteGroup(json, answer.Group));
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupJson, ToJson(answer.Group));
     }
 
     private async Task AddAsync(HttpContext context, RequestTarget target, int group)
@@ -45,13 +45,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         };
         ClusterRequest request = new() { Group = group, AddPeer = grow };
         if (await ExecuteAsync(context, fields, target, request) is { } answer)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteNumber("peer", answer.PeerId);
-                json.WriteString("role", RoleOf(answer));
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: answer.PeerId, Role: RoleOf(answer)));
     }
 
     private async Task RemoveAsync(HttpContext context, RequestTarget target, string[] parameters)
@@ -65,13 +59,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         }
         ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peer } };
         if (await ExecuteAsync(context, fields, target, request) is not null)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteNumber("peer", peer);
-                json.WriteBoolean("removed", true);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: peer, Removed: true));
     }
 
     private async Task TransferAsync(HttpContext context, RequestTarget target, int group)
@@ -80,13 +68,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         TransferLeadership transfer = new() { ToPeerId = fields.PositiveNumber("to") };
         ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
         if (await ExecuteAsync(context, fields, target, request) is { } answer)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteNumber("leader", answer.Group.LeaderPeerId);
-                json.WriteNumber("term", answer.Group.Term);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Leader: answer.Group.LeaderPeerId, Term: answer.Group.Term));
     }
 
     private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)
@@ -100,11 +82,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         fields.RequireGroup(group, "the path");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { EndHoldBack = new EndHoldBack() }, fields) is null)
             return;
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteNumber("group", group);
-            json.WriteBoolean("grants", true);
-        });
+        await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
     }
 
     /// <summary>Confirms one group after the other and stops at the first refusal. Safe to repeat.</summary>
@@ -120,7 +98,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
                 return;
             level = Math.Min(level, answer.Group.FeatureLevel);
         }
-        await Answers.WriteAsync(context, json => json.WriteNumber("level", level));
+        await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
     }
 
     /// <param name="target">Its query has to be empty; null: <paramref name="fields"/> were read from the query.</param>
@@ -148,42 +126,11 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
             Answers.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
     }
 
-    private static void WriteGroup(Utf8JsonWriter json, GroupDescription group)
-    {
-        json.WriteNumber("group", group.Group);
-        if (group.LeaderPeerId == 0)
-            json.WriteNull("leader");
-        else
-            json.WriteNumber("leader", group.LeaderPeerId);
-        json.WriteNumber("term", group.Term);
-        json.WriteNumber("commitIndex", group.CommitIndex);
-        json.WriteNumber("revision", group.Revision);
-        json.WriteNumber("sessions", group.Sessions);
-        json.WriteNumber("featureLevel", group.FeatureLevel);
-        json.WriteNumber("voters", group.Voters);
-        json.WriteNumber("votersCaughtUp", group.VotersCaughtUp);
-        json.WriteNumber("failuresTolerated", group.FailuresTolerated);
-        if (group.HeldBackUntilMs != 0)
-            json.WriteString("grantsHeldBackUntil", DateTimeOffset.FromUnixTimeMilliseconds(group.HeldBackUntilMs));
-        json.WriteStartArray("peers");
-        foreach (PeerDescription peer in group.Peers)
-            WritePeer(json, peer);
-        json.WriteEndArray();
-    }
-
-    private static void WritePeer(Utf8JsonWriter json, PeerDescription peer)
-    {
-        json.WriteStartObject();
-        json.WriteNumber("peer", peer.PeerId);
-        json.WriteString("role", peer.Role);
-        json.WriteString("state", peer.State);
-        json.WriteString("silo", peer.Silo);
-        json.WriteNumber("appliedIndex", peer.AppliedIndex);
-        json.WriteNumber("lastIndex", peer.LastIndex);
-        if (peer.Detail.Length > 0)
-            json.WriteString("detail", peer.Detail);
-        json.WriteEndObject();
-    }
+    private static GroupJson ToJson(GroupDescription group) => new(
+        group.Group, JsonFormat.OmitZero(group.LeaderPeerId), group.Term, group.CommitIndex, group.Revision, group.Sessions, group.FeatureLevel,
+        group.Voters, group.VotersCaughtUp, group.FailuresTolerated, JsonFormat.Time(group.HeldBackUntilMs),
+        group.Peers.Select(peer =>
+            new PeerJson(peer.PeerId, peer.Role, peer.State, peer.Silo, peer.AppliedIndex, peer.LastIndex, JsonFormat.OmitEmpty(peer.Detail))));
 
     /// <summary>The peer's present role: a repeated request may find the learner promoted.</summary>
     private static string RoleOf(ClusterAnswer answer) =>
@@ -210,3 +157,13 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     private static bool IsId(string text, out long id) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out id) && id > 0;
 }
+
+internal sealed record GroupJson(
+    int Group, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? Leader, long Term, long CommitIndex, long Revision, int Sessions,
+    int FeatureLevel, int Voters, int VotersCaughtUp, int FailuresTolerated, DateTimeOffset? GrantsHeldBackUntil, IEnumerable<PeerJson> Peers);
+
+internal sealed record PeerJson(long Peer, string Role, string State, string Silo, long AppliedIndex, long LastIndex, string? Detail);
+
+internal sealed record GroupResultJson(
+    long? Peer = null, string? Role = null, bool? Removed = null, long? Leader = null, long? Term = null, long? Group = null, bool? Grants = null,
+    long? Level = null);

@@ -33,7 +33,7 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
         }
         Query query = new() { GetLock = new GetLock { Kind = kind, Name = name } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
-            await Answers.WriteAsync(context, json => HoldingJson.Write(json, gateway.SessionsOf(answer.Position), answer.Locks[0]));
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(answer.Position), answer.Locks[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -48,18 +48,13 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListLocks = list }, fields) is { } answer)
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteStartArray(_plural);
-                foreach (LockInfo info in answer.Locks)
-                {
-                    json.WriteStartObject();
-                    HoldingJson.Write(json, gateway.SessionsOf(answer.Position), info);
-                    json.WriteEndObject();
-                }
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
+            IEnumerable<HoldingJson> items = answer.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(answer.Position), info));
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingPageJson, new(
+                Locks: kind == HoldingKind.Lock ? items : null, Semaphores: kind == HoldingKind.Semaphore ? items : null,
+                Elections: kind == HoldingKind.Election ? items : null, Leases: kind == HoldingKind.Lease ? items : null, answer.More));
         }
     }
 }
+
+internal sealed record HoldingPageJson(
+    IEnumerable<HoldingJson>? Locks, IEnumerable<HoldingJson>? Semaphores, IEnumerable<HoldingJson>? Elections, IEnumerable<HoldingJson>? Leases, bool More);

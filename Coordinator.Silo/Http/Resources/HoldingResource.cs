@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 
@@ -123,31 +122,16 @@ internal sealed class HoldingResource(
             // Cancelled, by a repeat or before it: no error of the command, and nothing is held (rule 16).
             await Problems.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
         else
-            await Answers.WriteAsync(context, json => WriteResult(json, name, gateway.SessionsOf(fields), command, result));
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));
     }
 
-    private static void WriteResult(
-        Utf8JsonWriter json, string name, SessionIdFormat sessions, Command command, CommandResult result)
+    private static HoldingResultJson ToJson(string name, SessionIdFormat sessions, Command command, CommandResult result) => command.OperationCase switch
     {
-        json.WriteString("name", name);
-        switch (command.OperationCase)
-        {
-            case Command.OperationOneofCase.AcquireLock:
-                json.WriteSession("sessionId", sessions, command.SessionId);
-                json.WriteNumber("token", result.Token);
-                json.WriteNumber("floor", result.Floor);
-                if (result.Holds > 0)
-                    json.WriteNumber("holds", result.Holds);
-                AlsoAcquireJson.Write(json, command.AcquireLock.Also, result);
-                break;
-            case Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.HandOver:
-                json.WriteBoolean("released", result.Holds == 0);
-                if (result.Holds > 0)
-                    json.WriteNumber("holds", result.Holds);
-                break;
-            default:
-                json.WriteNumber("token", result.Token);
-                break;
-        }
-    }
+        Command.OperationOneofCase.AcquireLock => new(
+            name, sessions.Format(command.SessionId), Token: result.Token, Floor: result.Floor, Holds: JsonFormat.OmitZero(result.Holds),
+            Also: AlsoAcquireJson.Of(command.AcquireLock.Also, result)),
+        Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.HandOver =>
+            new(name, Released: result.Holds == 0, Holds: JsonFormat.OmitZero(result.Holds)),
+        _ => new(name, Token: result.Token),
+    };
 }

@@ -15,20 +15,20 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
         new("GET", Path, (context, target, _) => ListAsync(context, target)),
         new("GET", One, HttpRoute.WithName(GetAsync)),
         new("DELETE", One, HttpRoute.WithName(RemoveAsync)),
-        ToRoute("pause", "paused", JobChange.Pause),
-        ToRoute("resume", "resumed", JobChange.Resume),
-        ToRoute("run-now", "requested", JobChange.RunNow),
+        ToRoute("pause", JobChange.Pause),
+        ToRoute("resume", JobChange.Resume),
+        ToRoute("run-now", JobChange.RunNow),
         .. new JobRunResource(gateway, options).Routes,
     ];
 
-    private HttpRoute ToRoute(string verb, string done, JobChange change) => new(
+    private HttpRoute ToRoute(string verb, JobChange change) => new(
         "POST", $"{One}/{verb}", HttpRoute.WithName(async (context, target, name) =>
         {
             RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
             Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
             command.ChangeJob = new ChangeJob { Name = name, Change = change };
             if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-                await WriteDoneAsync(context, name, done);
+                await WriteDoneAsync(context, name, change);
         }));
 
     private async Task RemoveAsync(HttpContext context, RequestTarget target, string name)
@@ -36,21 +36,24 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Remove } };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await WriteDoneAsync(context, name, "removed");
+            await WriteDoneAsync(context, name, JobChange.Remove);
     }
 
-    private static Task WriteDoneAsync(HttpContext context, string name, string done) => Answers.WriteAsync(context, json =>
-    {
-        json.WriteString("name", name);
-        json.WriteBoolean(done, true);
-    });
+    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => Answers.WriteAsync(
+        context, ResponseJson.Default.JobResultJson, change switch
+        {
+            JobChange.Pause => new(name, Paused: true),
+            JobChange.Resume => new(name, Resumed: true),
+            JobChange.RunNow => new(name, Requested: true),
+            _ => new(name, Removed: true),
+        });
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string name)
     {
         RequestFields fields = QueryString.Read(target.Query);
         Query query = new() { ListJobs = new ListJobs { Name = name, Runs = RunsOf(fields, byDefault: int.MaxValue) } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
-            await Answers.WriteAsync(context, json => JobJson.Write(json, answer.Jobs[0]));
+            await Answers.WriteAsync(context, ResponseJson.Default.JobJson, JobJson.Of(answer.Jobs[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -65,22 +68,11 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             Runs = RunsOf(fields, byDefault: 1),
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } answer)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteStartArray("jobs");
-                foreach (JobInfo job in answer.Jobs)
-                {
-                    json.WriteStartObject();
-                    JobJson.Write(json, job);
-                    json.WriteEndObject();
-                }
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.JobPageJson, new(answer.Jobs.Select(JobJson.Of), answer.More));
     }
 
     /// <summary>How many past runs of a job are wanted.</summary>
     private static int RunsOf(RequestFields fields, int byDefault) => (int)Math.Min(fields.NonNegativeNumber("runs") ?? byDefault, int.MaxValue);
 }
+
+internal sealed record JobPageJson(IEnumerable<JobJson> Jobs, bool More);

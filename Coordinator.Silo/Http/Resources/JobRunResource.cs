@@ -18,23 +18,11 @@ internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOption
             fill(command, name, fields);
             if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
                 return;
-            await Answers.WriteAsync(context, json =>
+            await Answers.WriteAsync(context, ResponseJson.Default.JobResultJson, command switch
             {
-                json.WriteString("name", name);
-                if (command.PutJob is not null)
-                {
-                    json.WriteNumber("scheduleVersion", result.Token);
-                }
-                else if (command.AcquireLock is not null)
-                {
-                    json.WriteSession("sessionId", gateway.SessionsOf(fields), command.SessionId);
-                    json.WriteNumber("token", result.Token);
-                    json.WriteNumber("floor", result.Floor);
-                }
-                else
-                {
-                    json.WriteBoolean("ended", true);
-                }
+                { PutJob: not null } => new(name, ScheduleVersion: result.Token),
+                { AcquireLock: not null } => new(name, gateway.SessionsOf(fields).Format(command.SessionId), result.Token, result.Floor),
+                _ => new(name, Ended: true),
             });
         }));
 

@@ -28,18 +28,9 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             acquire.TraceId = TraceParent.TraceIdOf(context.Request);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteString("name", name);
-                json.WriteId("leaseId", result.Token);
-                if (result.Outcome == Outcome.Released)
-                {
-                    json.WriteBoolean("released", true);
-                    return;
-                }
-                json.WriteNumber("token", result.Token);
-                json.WriteSeconds("expiresInSeconds", result.TtlUs);
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
+                ? new(name, LeaseId: JsonFormat.Id(result.Token), Released: true)
+                : new(name, LeaseId: JsonFormat.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonFormat.Seconds(result.TtlUs)));
         }
     }
 

@@ -11,19 +11,19 @@ internal sealed class OperatorReleaseResource(
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        ToRoute("force-release", "released", (command, name, token, reason) => command.ForceRelease =
+        ToRoute("force-release", (command, name, token, reason) => command.ForceRelease =
             new ForceRelease { Kind = kind, Name = name, Token = token, Reason = reason }),
-        ToRoute("request-release", "requested", (command, name, token, reason) => command.RequestRelease =
+        ToRoute("request-release", (command, name, token, reason) => command.RequestRelease =
             new RequestRelease { Kind = kind, Name = name, Token = token, Reason = reason }),
     ];
 
-    private HttpRoute ToRoute(string verb, string done, Action<Command, string, long, string> fill) => new(
+    private HttpRoute ToRoute(string verb, Action<Command, string, long, string> fill) => new(
         "POST",
         $"{path}/{HttpRoute.NameParameter}/{verb}",
-        HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, done, fill)));
+        HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, fill)));
 
     private async Task ExecuteAsync(
-        HttpContext context, RequestTarget target, string name, string done, Action<Command, string, long, string> fill)
+        HttpContext context, RequestTarget target, string name, Action<Command, string, long, string> fill)
     {
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
@@ -31,11 +31,9 @@ internal sealed class OperatorReleaseResource(
         fill(command, name, token, fields.Text("reason", ResourceName.LabelProblem, ErrorCode.InvalidRequest));
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteString("name", name);
-                json.WriteBoolean(done, true);
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, command.ForceRelease is not null
+                ? new(name, Released: true)
+                : new(name, Requested: true));
         }
     }
 }

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 
@@ -42,40 +41,26 @@ internal sealed class PastHoldingResource(CheckedGateway gateway)
             fields.Refuse(ErrorCode.InvalidRequest, "Either \"at\" a time, or \"from\" and \"to\", not both.");
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } answer)
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteStartArray("holdings");
-                foreach (PastHolding holding in answer.PastHoldings)
-                    Write(json, gateway.SessionsOf(answer.Position), holding);
-                json.WriteEndArray();
-                json.WriteBoolean("more", answer.More);
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.PastHoldingPageJson, new(
+                answer.PastHoldings.Select(holding => ToJson(gateway.SessionsOf(answer.Position), holding)), answer.More));
         }
     }
 
-    private static void Write(Utf8JsonWriter json, SessionIdFormat sessions, PastHolding holding)
-    {
-        json.WriteStartObject();
-        if (holding.Number != 0)
-            json.WriteNumber("number", holding.Number);
-        json.WriteString("kind", HoldingJson.KindName(holding.Kind));
-        json.WriteString("name", holding.Name);
-        if (holding.SessionId != 0)
-        {
-            json.WriteSession("sessionId", sessions, holding.SessionId);
-            json.WriteString("sessionMetadata", holding.SessionMetadata);
-        }
-        json.WriteString(holding.Kind == HoldingKind.Lease ? "owner" : "label", holding.Label);
-        json.WriteNumber("token", holding.Token);
-        if (holding.Kind == HoldingKind.Lock)
-            json.WriteString("mode", holding.Shared ? "shared" : "exclusive");
-        if (holding.Kind == HoldingKind.Semaphore)
-            json.WriteNumber("permits", holding.Permits);
-        json.WriteTime("from", holding.FromUnixMs);
-        json.WriteTime("to", holding.ToUnixMs);
-        json.WriteString("end", Ends.GetValueOrDefault(holding.End, "held"));
-        if (holding.End == HoldingEnd.Forced)
-            json.WriteString("endedBy", holding.EndedBy);
-        json.WriteEndObject();
-    }
+    private static PastHoldingJson ToJson(SessionIdFormat sessions, PastHolding holding) => new(
+        JsonFormat.OmitZero(holding.Number), HoldingJson.KindName(holding.Kind), holding.Name,
+        SessionId: holding.SessionId != 0 ? sessions.Format(holding.SessionId) : null,
+        SessionMetadata: holding.SessionId != 0 ? holding.SessionMetadata : null,
+        Owner: holding.Kind == HoldingKind.Lease ? holding.Label : null,
+        Label: holding.Kind != HoldingKind.Lease ? holding.Label : null,
+        holding.Token,
+        Mode: holding.Kind == HoldingKind.Lock ? HoldingJson.ModeOf(holding.Shared, isUpgradeable: false) : null,
+        Permits: holding.Kind == HoldingKind.Semaphore ? holding.Permits : null,
+        JsonFormat.Time(holding.FromUnixMs), JsonFormat.Time(holding.ToUnixMs), Ends.GetValueOrDefault(holding.End, "held"),
+        EndedBy: holding.End == HoldingEnd.Forced ? holding.EndedBy : null);
 }
+
+internal sealed record PastHoldingPageJson(IEnumerable<PastHoldingJson> Holdings, bool More);
+
+internal sealed record PastHoldingJson(
+    long? Number, string Kind, string Name, string? SessionId, string? SessionMetadata, string? Owner, string? Label, long Token, string? Mode, long? Permits,
+    DateTimeOffset? From, DateTimeOffset? To, string End, string? EndedBy);

@@ -1,5 +1,6 @@
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
@@ -33,21 +34,8 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
     {
         RequestFields fields = QueryString.Read(target.Query);
         string prefix = PrefixIn(fields);
-        await AnswerAsync(context, fields, async () =>
-        {
-            IReadOnlyList<StoredRelease> releases = await FlowFor(context).ListAsync(prefix, context.RequestAborted);
-            return json =>
-            {
-                json.WriteStartArray("releases");
-                foreach (StoredRelease release in releases)
-                {
-                    json.WriteStartObject();
-                    Write(json, release);
-                    json.WriteEndObject();
-                }
-                json.WriteEndArray();
-            };
-        });
+        await AnswerAsync(context, fields, ResponseJson.Default.ReleaseListJson, async () =>
+            new((await FlowFor(context).ListAsync(prefix, context.RequestAborted)).Select(release => ToJson(release))));
     }
 
     private async Task ReleaseAsync(HttpContext context, RequestTarget target)
@@ -82,7 +70,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
             }
             StoredRelease release = await new ReleaseFlow(store, InterfaceServices.TimeOf(context))
                 .BeginAsync(prefix, stored, first.Length > 0 ? first : null, isUnchecked ? null : patience, context.RequestAborted);
-            return json => Write(json, release);
+            return ToJson(release);
         });
     }
 
@@ -95,12 +83,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         await AnswerAsync(context, target, fields, async () =>
         {
             (StoredRelease release, IReadOnlyList<string>? kept) = await change(FlowFor(context), prefix, id);
-            return json =>
-            {
-                Write(json, release);
-                if (kept is not null)
-                    WriteTexts(json, "kept", kept);
-            };
+            return ToJson(release, kept);
         });
     }
 
@@ -108,21 +91,11 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
     {
         RequestFields fields = QueryString.Read(target.Query);
         string prefix = PrefixIn(fields);
-        await AnswerAsync(context, fields, async () =>
+        await AnswerAsync(context, fields, ResponseJson.Default.InstanceListJson, async () =>
         {
             InstanceReports reports = await new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context))
                 .FindInstancesAsync(new FindInstances { Prefix = prefix }, context.RequestAborted);
-            return json =>
-            {
-                json.WriteStartArray("instances");
-                foreach (InstanceSummary same in reports.Summaries)
-                {
-                    json.WriteStartObject();
-                    Write(json, same);
-                    json.WriteEndObject();
-                }
-                json.WriteEndArray();
-            };
+            return new(reports.Summaries.Select(ToJson));
         });
     }
 
@@ -134,17 +107,19 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         new(new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context)), InterfaceServices.TimeOf(context));
 
     /// <summary>Of a request whose fields are in the body: the query has to be empty.</summary>
-    private static Task AnswerAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<Action<Utf8JsonWriter>>> ask) =>
-        QueryString.Read(target.Query).Validate() is { } refusal ? Problems.WriteAsync(context, refusal) : AnswerAsync(context, fields, ask);
+    private static Task AnswerAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
+        QueryString.Read(target.Query).Validate() is { } refusal
+            ? Problems.WriteAsync(context, refusal)
+            : AnswerAsync(context, fields, ResponseJson.Default.ReleaseJson, ask);
 
-    private static async Task AnswerAsync(HttpContext context, RequestFields fields, Func<Task<Action<Utf8JsonWriter>>> ask)
+    private static async Task AnswerAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
     {
         if (fields.Validate() is { } refusal)
         {
             await Problems.WriteAsync(context, refusal);
             return;
         }
-        Action<Utf8JsonWriter> answer;
+        T answer;
         try
         {
             answer = await ask();
@@ -154,48 +129,27 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
             await Problems.WriteAsync(context, e.Code, e.Message);
             return;
         }
-        await Answers.WriteAsync(context, answer);
+        await Answers.WriteAsync(context, type, answer);
     }
 
-    private static void Write(Utf8JsonWriter json, StoredRelease release)
-    {
-        json.WriteString("id", release.Id);
-        json.WriteString("prefix", release.Prefix);
-        json.WriteString("state", release.State.ToString().ToLowerInvariant());
-        if (release.First is { } first)
-            json.WriteString("first", first);
-        json.WriteString("by", release.By);
-        json.WriteString("at", release.At.UtcDateTime.ToString("O", CultureInfo.InvariantCulture));
-        if (release.Reason is { } reason)
-            json.WriteString("reason", reason);
-        WriteTexts(json, "keys", release.Changes.Select(change => change.Key));
-    }
+    private static ReleaseJson ToJson(StoredRelease release, IReadOnlyList<string>? kept = null) => new(
+        release.Id, release.Prefix, release.State.ToString().ToLowerInvariant(), release.First, release.By,
+        release.At.UtcDateTime.ToString("O", CultureInfo.InvariantCulture), release.Reason, release.Changes.Select(change => change.Key), kept);
 
-    private static void Write(Utf8JsonWriter json, InstanceSummary same)
-    {
-        json.WriteNumber("count", same.Count);
-        WriteTexts(json, "names", same.Names);
-        json.WriteString("prefix", same.Prefix);
-        WriteTexts(json, "labels", same.Labels);
-        json.WriteNumber("revision", same.Revision);
-        json.WriteStartArray("releases");
-        foreach (InstanceRelease release in same.Releases)
-        {
-            json.WriteStartObject();
-            json.WriteString("id", release.Id);
-            json.WriteBoolean("onTrial", release.OnTrial);
-            if (release.Problem.Length > 0)
-                json.WriteString("problem", release.Problem);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-    }
-
-    private static void WriteTexts(Utf8JsonWriter json, string name, IEnumerable<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (string text in texts)
-            json.WriteStringValue(text);
-        json.WriteEndArray();
-    }
+    private static InstanceJson ToJson(InstanceSummary same) => new(
+        same.Count, same.Names, same.Prefix, same.Labels, same.Revision,
+        same.Releases.Select(release => new InstanceReleaseJson(release.Id, release.OnTrial, JsonFormat.OmitEmpty(release.Problem))));
 }
+
+internal sealed record ReleaseListJson(IEnumerable<ReleaseJson> Releases);
+
+internal sealed record ReleaseJson(
+    string Id, string Prefix, string State, string? First, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? By, string At,
+    string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept);
+
+internal sealed record InstanceListJson(IEnumerable<InstanceJson> Instances);
+
+internal sealed record InstanceJson(
+    int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceReleaseJson> Releases);
+
+internal sealed record InstanceReleaseJson(string Id, bool OnTrial, string? Problem);

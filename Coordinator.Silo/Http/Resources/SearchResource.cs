@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.Json;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 
@@ -31,20 +30,12 @@ internal sealed class SearchResource(CheckedGateway gateway)
         };
         if (fields.Kind() is { } kind)
             find.Kind = kind;
-        await SearchAsync(context, fields, find.Prefix, "holdings", (from, limit) =>
+        await SearchAsync(context, fields, find.Prefix, (from, limit) =>
         {
             (find.AfterName, find.AfterKind, find.Limit) = (from.Name, from.Kind, limit);
             return new Query { FindHoldings = find };
-        }, answer => answer.Locks.Count, (json, answer) =>
-        {
-            foreach (LockInfo info in answer.Locks)
-            {
-                json.WriteStartObject();
-                json.WriteString("kind", HoldingJson.KindName(info.Kind));
-                HoldingJson.Write(json, gateway.SessionsOf(answer.Position), info);
-                json.WriteEndObject();
-            }
-        });
+        }, answer => answer.Locks.Count, answers => new(Holdings: answers.SelectMany(
+            answer => answer.Locks, (answer, info) => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
     }
 
     private async Task FindKeysAsync(HttpContext context, RequestTarget target)
@@ -56,28 +47,19 @@ internal sealed class SearchResource(CheckedGateway gateway)
             Text = fields.Text("text", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
             Folders = fields.Flag("folders") ?? false,
         };
-        await SearchAsync(context, fields, find.Prefix, "keys", (from, limit) =>
+        await SearchAsync(context, fields, find.Prefix, (from, limit) =>
         {
             (find.AfterKey, find.Limit) = (from.Name, limit);
             return new Query { FindKeys = find };
-        }, answer => answer.Entries.Count, (json, answer) =>
-        {
-            foreach (ConfigEntry entry in answer.Entries)
-            {
-                json.WriteStartObject();
-                if (entry.Version == 0)
-                    json.WriteString("folder", entry.Key);
-                else
-                    ConfigJson.Write(json, gateway.SessionsOf(answer.Position), entry, withValue: false);
-                json.WriteEndObject();
-            }
-        });
+        }, answer => answer.Entries.Count, answers => new(Keys: answers.SelectMany(
+            answer => answer.Entries,
+            (answer, entry) => new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
     }
 
     /// <summary>Asks one group after the other, unless the request is for one, until the page is full or it has taken long enough.</summary>
     private async Task SearchAsync(
-        HttpContext context, RequestFields fields, string prefix, string name, Func<SearchCursor, int, Query> ask,
-        Func<QueryAnswer, int> count, Action<Utf8JsonWriter, QueryAnswer> write)
+        HttpContext context, RequestFields fields, string prefix, Func<SearchCursor, int, Query> ask,
+        Func<QueryAnswer, int> count, Func<List<QueryAnswer>, SearchPageJson> toJson)
     {
         int left = (int)fields.PositiveNumber("limit", Limits.PageItemsMax);
         left = left == 0 ? Limits.PageItemsMax : left;
@@ -116,14 +98,9 @@ internal sealed class SearchResource(CheckedGateway gateway)
         }
         while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < Patience);
 
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteStartArray(name);
-            answers.ForEach(answer => write(json, answer));
-            json.WriteEndArray();
-            json.WriteBoolean("more", next is not null);
-            if (next is { } place)
-                json.WriteString("next", place.ToString());
-        });
+        await Answers.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(answers) with { More = next is not null, Next = next?.ToString() });
     }
 }
+
+internal sealed record SearchPageJson(
+    IEnumerable<HoldingJson>? Holdings = null, IEnumerable<ConfigEntryJson>? Keys = null, bool More = false, string? Next = null);

@@ -44,11 +44,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateSession = create }, fields) is { Result: var result })
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteSession("sessionId", gateway.SessionsOf(fields), result.SessionId);
-                json.WriteSeconds("ttlSeconds", result.TtlUs);
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(result.SessionId), JsonFormat.Seconds(result.TtlUs)));
         }
     }
 
@@ -58,13 +55,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         Command command = new() { SessionId = session.Id, EndSession = new EndSession() };
         if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is not null)
-        {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteSession("sessionId", gateway.SessionsOf(fields), session.Id);
-                json.WriteBoolean("ended", true);
-            });
-        }
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
     }
 
     private async Task KeepAliveAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
@@ -81,11 +72,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         }
         else
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteSession("sessionId", gateway.SessionsOf(fields), session.Id);
-                json.WriteSeconds("ttlSeconds", answer.TtlUs);
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(answer.TtlUs)));
         }
     }
 
@@ -96,11 +84,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                SessionJson.Write(json, gateway.SessionsOf(answer.Position), answer.Sessions[0]);
-                SessionJson.WriteHoldings(json, answer.Sessions[0]);
-            });
+            await Answers.WriteAsync(
+                context, ResponseJson.Default.SessionJson, SessionJson.WithHoldings(gateway.SessionsOf(answer.Position), answer.Sessions[0]));
         }
     }
 
@@ -136,20 +121,10 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             }
         }
         while (answer.More && text.Length > 0 && found.Count < limit && Stopwatch.GetElapsedTime(began) < SearchResource.Patience);
-        await Answers.WriteAsync(context, json =>
-        {
-            json.WriteStartArray("sessions");
-            foreach (SessionInfo session in found)
-            {
-                json.WriteStartObject();
-                SessionJson.Write(json, gateway.SessionsOf(answer.Position), session);
-                json.WriteEndObject();
-            }
-            json.WriteEndArray();
-            json.WriteBoolean("more", answer.More);
-            if (answer.More && text.Length > 0)
-                json.WriteSession("next", gateway.SessionsOf(answer.Position), list.AfterSessionId);
-        });
+        SessionIdFormat sessions = gateway.SessionsOf(answer.Position);
+        await Answers.WriteAsync(context, ResponseJson.Default.SessionPageJson, new(
+            found.Select(session => SessionJson.Of(sessions, session)), answer.More,
+            Next: answer.More && text.Length > 0 ? sessions.Format(list.AfterSessionId) : null));
     }
 
     private static bool IsAbout(SessionInfo session, string text) =>
@@ -189,3 +164,5 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
     private static string? NamespaceProblem(string text) =>
         text.Contains('/', StringComparison.Ordinal) ? "A namespace has no '/'." : ResourceName.Problem(text);
 }
+
+internal sealed record SessionPageJson(IEnumerable<SessionJson> Sessions, bool More, string? Next);

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Coordinator.Contracts;
 using Coordinator.Silo.Access;
 using Google.Protobuf.Collections;
@@ -20,46 +19,26 @@ internal sealed class TransactionResource(CheckedGateway gateway)
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJson.Read(fields);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { } answer)
-            await Answers.WriteAsync(context, json => Write(json, gateway.SessionsOf(answer.Position), command.Transaction, answer.Result));
+            await Answers.WriteAsync(context, ResponseJson.Default.TransactionResultJson, ToJson(command.Transaction, answer));
     }
 
-    private static void Write(Utf8JsonWriter json, SessionIdFormat sessions, Transaction transaction, CommandResult result)
+    private TransactionResultJson ToJson(Transaction transaction, CommandAnswer answer)
     {
+        CommandResult result = answer.Result;
         bool holds = result.Outcome == Outcome.Done;
         RepeatedField<ConfigOperation> branch = holds ? transaction.Then : transaction.Else;
-        json.WriteBoolean("succeeded", holds);
-        json.WriteNumber("revision", result.Revision);
         // A repeat is told what was done, but no results: those are not kept.
         if (result.Operations.Count != branch.Count)
-            return;
-        json.WriteStartArray("results");
-        for (int i = 0; i < branch.Count; i++)
+            return new(holds, result.Revision, Results: null);
+        return new(holds, result.Revision, branch.Zip(result.Operations, OperationResultJson (operation, done) => operation.OperationCase switch
         {
-            json.WriteStartObject();
-            Write(json, sessions, branch[i], result.Operations[i]);
-            json.WriteEndObject();
-        }
-        json.WriteEndArray();
-    }
-
-    private static void Write(Utf8JsonWriter json, SessionIdFormat sessions, ConfigOperation operation, ConfigOperationResult result)
-    {
-        switch (operation.OperationCase)
-        {
-            case ConfigOperation.OperationOneofCase.Put:
-                json.WriteNumber("version", result.Version);
-                break;
-            case ConfigOperation.OperationOneofCase.Get when result.Entry is null:
-                json.WriteNull("entry");
-                break;
-            case ConfigOperation.OperationOneofCase.Get:
-                json.WriteStartObject("entry");
-                ConfigJson.Write(json, sessions, result.Entry, withValue: true);
-                json.WriteEndObject();
-                break;
-            default:
-                json.WriteNumber("deleted", result.DeletedKeys);
-                break;
-        }
+            ConfigOperation.OperationOneofCase.Put => new(Version: done.Version),
+            ConfigOperation.OperationOneofCase.Get => new(Entry: new(gateway.SessionsOf(answer.Position), done.Entry, WithValue: true)),
+            _ => new(Deleted: done.DeletedKeys),
+        }));
     }
 }
+
+internal sealed record TransactionResultJson(bool Succeeded, long Revision, IEnumerable<OperationResultJson>? Results);
+
+internal sealed record OperationResultJson(long? Version = null, ConfigEntryJson? Entry = null, long? Deleted = null);

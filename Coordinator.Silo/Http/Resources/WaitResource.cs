@@ -28,19 +28,9 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
             fields.Refuse(ErrorCode.InvalidRequest, WhichRequest);
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { GetWait = wait }, fields) is { } answer)
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteSession("sessionId", gateway.SessionsOf(fields), session.Id);
-                json.WriteStartArray("waitsFor");
-                foreach (LockInfo info in answer.Locks)
-                {
-                    json.WriteStartObject();
-                    json.WriteString("kind", HoldingJson.KindName(info.Kind));
-                    HoldingJson.Write(json, gateway.SessionsOf(answer.Position), info);
-                    json.WriteEndObject();
-                }
-                json.WriteEndArray();
-            });
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id),
+                WaitsFor: answer.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
         }
     }
 
@@ -59,15 +49,10 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
         Command command = new() { SessionId = session.Id, CancelWait = cancel };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
-            await Answers.WriteAsync(context, json =>
-            {
-                json.WriteSession("sessionId", gateway.SessionsOf(fields), session.Id);
-                json.WriteBoolean("cancelled", result.Outcome == Outcome.Cancelled);
-                if (result.Outcome != Outcome.Granted)
-                    return;
-                json.WriteNumber("token", result.Token);
-                json.WriteNumber("floor", result.Floor);
-            });
+            bool isGranted = result.Outcome == Outcome.Granted;
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id), Cancelled: result.Outcome == Outcome.Cancelled,
+                Token: isGranted ? result.Token : null, Floor: isGranted ? result.Floor : null));
         }
     }
 }

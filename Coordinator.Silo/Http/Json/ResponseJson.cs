@@ -1,0 +1,45 @@
+using System.Text.Json.Serialization;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// The generated serializers of all responses and events. The parameters of a record define the names and the order
+/// of its JSON properties, so renaming one changes the HTTP API. A null property is omitted unless it has JsonIgnore
+/// with the condition Never.
+/// </summary>
+/// <remarks>
+/// Serialization-only mode does not support properties of type object or converters on properties.
+/// </remarks>
+[JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(AccessPolicyJson)), JsonSerializable(typeof(AuditPageJson)), JsonSerializable(typeof(AuditRecordJson))]
+[JsonSerializable(typeof(CallerJson)), JsonSerializable(typeof(ConfigPageJson)), JsonSerializable(typeof(EndedTokenJson))]
+[JsonSerializable(typeof(ForcedReleasePageJson)), JsonSerializable(typeof(GroupJson)), JsonSerializable(typeof(GroupResultJson))]
+[JsonSerializable(typeof(HealthJson)), JsonSerializable(typeof(HoldingJson)), JsonSerializable(typeof(HoldingPageJson))]
+[JsonSerializable(typeof(HoldingResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
+[JsonSerializable(typeof(JobPageJson)), JsonSerializable(typeof(JobResultJson)), JsonSerializable(typeof(LeaderEventJson))]
+[JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastHoldingPageJson)), JsonSerializable(typeof(ProblemJson))]
+[JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RefusalListJson))]
+[JsonSerializable(typeof(ReleaseJson)), JsonSerializable(typeof(ReleaseListJson)), JsonSerializable(typeof(SearchPageJson))]
+[JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]
+[JsonSerializable(typeof(StatusJson)), JsonSerializable(typeof(TokenPageJson)), JsonSerializable(typeof(TransactionResultJson))]
+[JsonSerializable(typeof(VersionJson))]
+internal sealed partial class ResponseJson : JsonSerializerContext;
+
+// The records below are shared by several resources. Each operation sets the properties that apply to it.
+internal sealed record SessionResultJson(
+    string SessionId, decimal? TtlSeconds = null, bool? Ended = null, bool? Cancelled = null, long? Token = null, long? Floor = null,
+    IEnumerable<HoldingJson>? WaitsFor = null);
+
+internal sealed record HoldingResultJson(
+    string Name, string? SessionId = null, string? LeaseId = null, long? Token = null, long? Floor = null, bool? Released = null, bool? Requested = null,
+    long? Holds = null, IEnumerable<AlsoAcquireJson>? Also = null, decimal? ExpiresInSeconds = null, long? Limit = null);
+
+internal sealed record JobResultJson(
+    string Name, string? SessionId = null, long? Token = null, long? Floor = null, long? ScheduleVersion = null, bool? Ended = null, bool? Paused = null,
+    bool? Resumed = null, bool? Requested = null, bool? Removed = null);
+
+internal sealed record VersionJson(long? Revision = null, long? Version = null);
+
+internal sealed record ProgressJson(long? Revision = null, long? Number = null);

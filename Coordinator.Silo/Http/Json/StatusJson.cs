@@ -1,0 +1,81 @@
+using System.Text.Json.Serialization;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>The response of /v1/status: the groups, their durability, and the servers of the cluster.</summary>
+internal sealed record StatusJson(
+    bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseJson? Database, UpgradeJson? Upgrade, IEnumerable<SiloJson>? Silos,
+    string Program, IEnumerable<WarningJson>? Warnings)
+{
+    /// <param name="warnings">This silo's.</param>
+    public static StatusJson Of(GroupStatus[] groups, bool ready, IReadOnlyList<SiloWarning>? warnings)
+    {
+        GroupStatus weakest = WeakestOf(groups);
+        return new(
+            ready, groups.Select(group => ToJson(group, isCompact: groups.Length > 1)),
+            weakest.Durability is { } durability ? new(durability.FaultsTolerated, durability.Because) : null,
+            weakest.Database is { } database
+                ? new(database.Available, database.CheckedAt, database.Refusals, Math.Round((database.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds, 1))
+                : null,
+            UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, ProgramVersion.Number, ToJson(warnings));
+    }
+
+    /// <summary>
+    /// The group that survives the fewest faults decides for the cluster; one of unknown durability counts as the
+    /// weakest.
+    /// </summary>
+    public static GroupStatus WeakestOf(GroupStatus[] groups) =>
+        groups.MinBy(group => group.Durability?.FaultsTolerated ?? int.MinValue)!;
+
+    /// <summary>The lowest level of all groups: a confirmation that was interrupted may have reached only some.</summary>
+    private static UpgradeJson? UpgradeOf(GroupStatus[] groups)
+    {
+        UpgradeStatus[] upgrades = [.. groups.Select(group => group.Upgrade).OfType<UpgradeStatus>()];
+        return upgrades.Length < groups.Length
+            ? null
+            : new(upgrades.Min(upgrade => upgrade.Level), upgrades.Min(upgrade => upgrade.Possible), upgrades.All(upgrade => upgrade.CanGoBack));
+    }
+
+    private static IEnumerable<SiloJson> SilosOf(GroupStatus[] groups, IReadOnlyList<SiloWarning>? warnings)
+    {
+        ILookup<string?, GroupStatus> led = groups.ToLookup(
+            group => group.Peers.FirstOrDefault(peer => peer.PeerId == group.LeaderId)?.Silo);
+        return groups[0].Silos.Select(silo => new SiloJson(
+            silo.SiloId, silo.Url, silo.Address, silo.Link,
+            Leads: groups.Length > 1 ? led[silo.SiloId].Count() : null,
+            Program: silo.Link == "self" ? ProgramVersion.Number : silo.Report?.Program,
+            ToJson(silo.Link == "self" ? warnings : silo.Report?.Warnings)));
+    }
+
+    /// <param name="isCompact">One of several groups: leaves out what /v1/groups/{group}/peers tells.</param>
+    private static GroupStatusJson ToJson(GroupStatus status, bool isCompact) => new(
+        status.Group, JsonFormat.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,
+        status.VotersCaughtUp, status.FailuresTolerated, status.HeldBackUntil, status.Peers.Select(peer => ToJson(peer, isCompact)), status.Notice);
+
+    private static PeerStatusJson ToJson(PeerStatus peer, bool isCompact) => new(
+        peer.PeerId, peer.State, peer.Silo, peer.Database, isCompact ? null : peer.Epoch, isCompact ? null : peer.Term, isCompact ? null : peer.LastIndex,
+        isCompact ? null : peer.CommitIndex, peer.AppliedIndex, isCompact ? null : peer.SnapshotIndex, peer.Detail);
+
+    private static IEnumerable<WarningJson>? ToJson(IReadOnlyList<SiloWarning>? warnings) =>
+        warnings?.Select(warning => new WarningJson(warning.Code, warning.Detail));
+}
+
+internal sealed record GroupStatusJson(
+    int Group, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? Leader, long Term, long CommitIndex, long Revision, int Sessions,
+    int Voters, int VotersCaughtUp, int FailuresTolerated, DateTimeOffset? GrantsHeldBackUntil, IEnumerable<PeerStatusJson> Peers, string? Notice);
+
+internal sealed record PeerStatusJson(
+    long Peer, string State, string? Silo, string? Database, long? Epoch, long? Term, long? LastIndex, long? CommitIndex, long AppliedIndex,
+    long? SnapshotIndex, string? Detail);
+
+internal sealed record DurabilityJson(int FaultsTolerated, string Because);
+
+internal sealed record DatabaseJson(bool Available, DateTimeOffset CheckedAt, IEnumerable<string> Refusals, double OldestSnapshotSeconds);
+
+internal sealed record UpgradeJson(int Level, int Possible, bool CanGoBack);
+
+internal sealed record SiloJson(string Silo, string Url, string? Address, string Link, long? Leads, string? Program, IEnumerable<WarningJson>? Warnings);
+
+internal sealed record WarningJson(string Code, string Detail);
