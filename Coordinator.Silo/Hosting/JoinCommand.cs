@@ -1,4 +1,4 @@
-using Coordinator.Installation;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Silo.Hosting;
 

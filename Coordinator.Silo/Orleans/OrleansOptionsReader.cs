@@ -1,5 +1,6 @@
 using System.Collections.ObjectModel;
 using System.Net;
+using Coordinator.Client.Settings;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation;
 using Coordinator.Installation.Operator;
@@ -38,16 +39,13 @@ internal static class OrleansOptionsReader
             SiloPort = endpoint?.Port ?? 0,
             Url = ReadUrl(settings),
             GatewayPort = settings.Number("Orleans:GatewayPort", 0, 0, IPEndPoint.MaxPort),
-            Tls = Enum.Parse<OrleansTlsMode>(settings.Read(
-                "Orleans:Tls", isGuarded ? nameof(OrleansTlsMode.Require) : nameof(OrleansTlsMode.None),
-                text => Enum.GetNames<OrleansTlsMode>().Contains(text, StringComparer.OrdinalIgnoreCase) ? text : null,
-                "None, Accept, Prefer or Require"), ignoreCase: true),
+            Tls = settings.Choice("Orleans:Tls", isGuarded ? OrleansTlsMode.Require : OrleansTlsMode.None, "None, Accept, Prefer or Require"),
             CertificateAuthority = settings.Path("Orleans:CertificateAuthority") ?? AuthorityBeside(certificate),
             CertificateNames = ReadCertificateNames(settings),
             Zone = settings.OptionalText("Orleans:Zone"),
             Databases = databases,
             PrivateDatabases = privateDatabases,
-            ReplaceLostPeersAfter = settings.ReplaceLostPeersAfter("Orleans"),
+            ReplaceLostPeersAfter = OptionsReader.ReadReplaceLostPeersAfter(settings, "Orleans"),
         };
     }
 

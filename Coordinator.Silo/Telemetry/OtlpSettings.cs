@@ -1,5 +1,5 @@
 using System.Collections;
-using Coordinator.Installation;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Silo.Telemetry;
 

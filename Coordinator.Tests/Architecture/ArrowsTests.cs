@@ -41,7 +41,7 @@ public sealed class ArrowsTests
             ]
         },
         // A service that takes a lock gets no Orleans with it.
-        { "Coordinator.Client", ["Coordinator.Contracts"], ["Microsoft.Extensions.Logging.Abstractions"] },
+        { "Coordinator.Client", ["Coordinator.Contracts"], ["Microsoft.Extensions.Configuration.Abstractions", "Microsoft.Extensions.Logging.Abstractions"] },
         {
             "integrations/Coordinator.Client.Orleans", ["Coordinator.Client"],
             ["Microsoft.Orleans.Client", "Microsoft.Orleans.Sdk"]

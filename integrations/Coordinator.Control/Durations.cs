@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
-using Coordinator.Installation;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Control;
 

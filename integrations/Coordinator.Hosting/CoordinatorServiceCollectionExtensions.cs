@@ -1,5 +1,5 @@
 using Coordinator.Client;
-using Coordinator.Configuration.Provider;
+using Coordinator.Client.Settings;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -83,7 +83,7 @@ public static class CoordinatorServiceCollectionExtensions
 
     private static void Read(IConfigurationSection section, IConfigurationRoot? sources, string name, CoordinatorClientOptions options)
     {
-        IReadOnlyList<string> problems = ClientOptionsReader.Read(section, options, sources);
+        IReadOnlyList<string> problems = OptionsBinder.BindClient(section, options, sources);
         if (problems.Count > 0)
             throw new OptionsValidationException(name, typeof(CoordinatorClientOptions), problems);
     }

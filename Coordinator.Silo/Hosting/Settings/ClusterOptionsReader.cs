@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Client.Settings;
 using Coordinator.Installation;
 using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 
@@ -44,7 +45,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
             LinkListen = listen ?? new IPEndPoint(IPAddress.Loopback, 0),
             CertificateAuthority = settings.Path("Cluster:CertificateAuthority"),
             Silos = silos,
-            ReplaceLostPeersAfter = settings.ReplaceLostPeersAfter("Cluster"),
+            ReplaceLostPeersAfter = OptionsReader.ReadReplaceLostPeersAfter(settings, "Cluster"),
         };
         if (isCluster)
             Check(options, own, listen);

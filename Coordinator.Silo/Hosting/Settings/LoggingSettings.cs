@@ -1,4 +1,4 @@
-using Coordinator.Installation;
+using Coordinator.Client.Settings;
 using Microsoft.Extensions.Logging.Console;
 
 namespace Coordinator.Silo.Hosting;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Installation;
@@ -53,6 +54,11 @@ internal static class OptionsReader
         return settings.Names;
     }
 
+    /// <summary>How long a peer has to be lost until it is replaced by itself; null: it is not.</summary>
+    public static TimeSpan? ReadReplaceLostPeersAfter(SettingReader settings, string part) => settings.OptionalText($"{part}:ReplaceLostPeersAfter") is null
+        ? null
+        : settings.Duration($"{part}:ReplaceLostPeersAfter", TimeSpan.FromMinutes(5), TimeSpan.FromSeconds(5), TimeSpan.FromDays(1));
+
     private static CoordinatorOptions Read(IConfiguration configuration, SettingReader settings)
     {
         IPEndPoint listen = settings.Read("Listen", ListenAddress.Default, ListenAddress.Parse, ListenAddress.Allowed);
@@ -80,7 +86,7 @@ internal static class OptionsReader
             AllowedOrigins = ReadCallers(settings, "AllowedOrigins", AllowedCallers.ParseOrigin, AllowedCallers.OriginAllowed),
             Cluster = new ClusterOptionsReader(settings).Read(host),
             Restore = ReadRestore(settings),
-            Backup = BackupOptionsReader.Read(settings),
+            Backup = ReadBackup(settings),
             Orleans = host == HostKind.Orleans ? OrleansOptionsReader.Read(
                 settings, certificate, requiresAuthentication && !IPAddress.IsLoopback(listen.Address)) : null,
             Join = storage.Join,
@@ -286,6 +292,19 @@ internal static class OptionsReader
             yield return "encrypt (--certificate FILE)";
         if (!options.RequireAuthentication)
             yield return "authenticate (--require-authentication true)";
+    }
+
+    private static BackupOptions? ReadBackup(SettingReader settings)
+    {
+        string? folder = settings.Path("Backup:Folder");
+        bool isChosen = settings.OptionalText("Backup:Every") is not null || settings.OptionalText("Backup:Keep") is not null;
+        TimeSpan every = settings.Duration("Backup:Every", BackupOptions.DefaultEvery, TimeSpan.FromMinutes(1), TimeSpan.FromDays(365));
+        int keep = settings.Number("Backup:Keep", BackupOptions.DefaultKeep, 1, 10_000);
+        if (folder is not null)
+            return new BackupOptions(folder, every, keep);
+        if (isChosen)
+            settings.AddProblem("Coordinator:Backup:Every and Coordinator:Backup:Keep are of use with Coordinator:Backup:Folder alone.");
+        return null;
     }
 
     private static RestoreOptions? ReadRestore(SettingReader settings)

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation.Postgres;

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Grains.Storage;
 
 namespace Coordinator.Installation;

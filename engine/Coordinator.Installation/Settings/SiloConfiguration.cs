@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Microsoft.Extensions.Configuration.Json;
 
 namespace Coordinator.Installation;

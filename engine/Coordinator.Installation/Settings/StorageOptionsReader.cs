@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation.Postgres;
 
@@ -19,14 +20,7 @@ internal static class StorageOptionsReader
             settings.Duration("Postgres:StartTimeout", TimeSpan.FromMinutes(2), TimeSpan.FromSeconds(1), TimeSpan.FromHours(1))),
     };
 
-    public static HostKind ReadHost(SettingReader settings)
-    {
-        string text = settings.Read(
-            "Host", nameof(HostKind.Orleans),
-            text => Enum.GetNames<HostKind>().Contains(text, StringComparer.OrdinalIgnoreCase) ? text : null,
-            "Orleans, Embedded or Cluster");
-        return Enum.Parse<HostKind>(text, ignoreCase: true);
-    }
+    public static HostKind ReadHost(SettingReader settings) => settings.Choice("Host", HostKind.Orleans, "Orleans, Embedded or Cluster");
 
     /// <summary>It alone, whatever else is wrong or missing.</summary>
     public static string ReadDataFolder(IConfiguration configuration) =>

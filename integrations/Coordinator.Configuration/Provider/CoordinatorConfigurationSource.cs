@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -31,7 +32,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
     {
         // A host's builder has its configuration already.
         if (builder is IConfiguration present)
-            return ClientOptionsReader.Read(present.GetSection(options.ClientSection), client, present as IConfigurationRoot);
+            return OptionsBinder.BindClient(present.GetSection(options.ClientSection), client, present as IConfigurationRoot);
         ConfigurationBuilder earlier = new();
         foreach ((string name, object value) in builder.Properties)
             earlier.Properties[name] = value;
@@ -51,7 +52,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         try
         {
             using ConfigurationRoot before = (ConfigurationRoot)earlier.Build();
-            return ClientOptionsReader.Read(before.GetSection(options.ClientSection), client, before);
+            return OptionsBinder.BindClient(before.GetSection(options.ClientSection), client, before);
         }
         finally
         {

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -78,7 +79,7 @@ public static class ScheduledJobServiceCollectionExtensions
 
     private static void Read(IConfigurationSection section, string name, ScheduledJobOptions options)
     {
-        IReadOnlyList<string> problems = JobOptionsReader.Read(section, options);
+        IReadOnlyList<string> problems = OptionsBinder.Bind(section, options);
         if (problems.Count > 0)
             throw new OptionsValidationException(name, typeof(ScheduledJobOptions), problems);
     }

@@ -1,5 +1,4 @@
-using Coordinator.Configuration.Provider;
-using Coordinator.Installation;
+using Coordinator.Client.Settings;
 using Microsoft.Extensions.Options;
 
 namespace Coordinator.Providers.Orleans.Settings;
@@ -24,7 +23,7 @@ internal static class ProviderSection
         IConfiguration ofTheClient = new ConfigurationBuilder()
             .AddInMemoryCollection(section.AsEnumerable().Where(one => !ownPaths.Contains(one.Key, StringComparer.OrdinalIgnoreCase)))
             .Build();
-        string[] problems = [.. settings.Problems, .. ClientOptionsReader.Read(ofTheClient.GetSection(section.Path), options.Client, sources)];
+        string[] problems = [.. settings.Problems, .. OptionsBinder.BindClient(ofTheClient.GetSection(section.Path), options.Client, sources)];
         if (problems.Length > 0)
             throw new OptionsValidationException(provider, typeof(CoordinatorProviderOptions), problems);
     }

@@ -1,4 +1,4 @@
-using Coordinator.Installation;
+using Coordinator.Client.Settings;
 using Cronos;
 
 namespace Coordinator.Hosting.Planning;

@@ -1,4 +1,4 @@
-namespace Coordinator.Installation;
+namespace Coordinator.Client.Settings;
 
 /// <summary>
 /// Cleans up settings as people write them: line ends of Windows, quotes around a value, and ~ for the home folder.

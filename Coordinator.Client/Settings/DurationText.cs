@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 
-namespace Coordinator.Installation;
+namespace Coordinator.Client.Settings;
 
 /// <summary>
 /// Durations as people write them, in options, at a shell and in a client's settings alike: 30s, 1m30s, 500 ms, 2h, 7d, or

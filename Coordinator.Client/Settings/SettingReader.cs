@@ -1,6 +1,7 @@
 using System.Globalization;
+using Microsoft.Extensions.Configuration;
 
-namespace Coordinator.Installation;
+namespace Coordinator.Client.Settings;
 
 /// <summary>
 /// Reads typed values from one section and gathers what is wrong. A bad value counts as its default from there on: it
@@ -35,20 +36,7 @@ internal sealed class SettingReader(IConfigurationSection section)
     public void AddUnused(string what) => _unused.Add(what);
 
     public T Read<T>(string key, string defaultText, Func<string, T?> parse, string allowed)
-        where T : class
-    {
-        if (Raw(key) is { } text)
-        {
-            if (parse(text) is { } value)
-            {
-                return value;
-            }
-
-            Refuse(key, text, allowed);
-        }
-
-        return parse(defaultText)!;
-    }
+        where T : class => ReadValue<T?>(key, null, parse, allowed) ?? parse(defaultText)!;
 
     public string Text(string key, string defaultValue) =>
         Read(key, defaultValue, text => string.IsNullOrWhiteSpace(text) ? null : text, "a text that is not empty");
@@ -91,15 +79,30 @@ internal sealed class SettingReader(IConfigurationSection section)
     public bool Flag(string key, bool defaultValue) =>
         ReadValue(key, defaultValue, text => bool.TryParse(text, out bool value) ? value : null, "true or false");
 
-    public int Number(string key, int defaultValue, int min, int max) => ReadValue<int>(
+    public int Number(string key, int defaultValue, int min, int max) => ReadValue(
         key,
         defaultValue,
         text => int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out int value)
             && value >= min && value <= max ? value : null,
         $"a whole number from {min} to {max}");
 
+    public double Ratio(string key, double defaultValue) => ReadValue(
+        key,
+        defaultValue,
+        text => double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out double value) ? value : null,
+        "a number such as 0.01");
+
+    /// <summary>Reads an enum member by its name, ignoring case. Numeric values are rejected.</summary>
+    public T Choice<T>(string key, T defaultValue, string allowed)
+        where T : Enum
+    {
+        Type type = defaultValue.GetType();
+        object? Parse(string text) => Enum.GetNames(type).Contains(text, StringComparer.OrdinalIgnoreCase) ? Enum.Parse(type, text, ignoreCase: true) : null;
+        return ReadValue(key, defaultValue, Parse, allowed);
+    }
+
     /// <summary>Written as <see cref="DurationText"/> says.</summary>
-    public TimeSpan Duration(string key, TimeSpan defaultValue, TimeSpan min, TimeSpan max) => ReadValue<TimeSpan>(
+    public TimeSpan Duration(string key, TimeSpan defaultValue, TimeSpan min, TimeSpan max) => ReadValue(
         key,
         defaultValue,
         text => DurationText.Parse(text) is { } value && value >= min && value <= max ? value : null,
@@ -107,12 +110,7 @@ internal sealed class SettingReader(IConfigurationSection section)
 
     /// <summary>The same, of which the caller checks the range.</summary>
     public TimeSpan Duration(string key, TimeSpan defaultValue) =>
-        ReadValue(key, defaultValue, DurationText.Parse, $"a time, written as {DurationText.Examples}");
-
-    /// <summary>How long a peer has to be lost until it is replaced by itself; null: it is not.</summary>
-    public TimeSpan? ReplaceLostPeersAfter(string part) => OptionalText($"{part}:ReplaceLostPeersAfter") is null
-        ? null
-        : Duration($"{part}:ReplaceLostPeersAfter", TimeSpan.FromMinutes(5), TimeSpan.FromSeconds(5), TimeSpan.FromDays(1));
+        ReadValue(key, defaultValue, text => DurationText.Parse(text), $"a time, written as {DurationText.Examples}");
 
     /// <summary>The names of the sections in an array, in order.</summary>
     public IReadOnlyList<string> ChildrenOf(string key) => [.. section.GetSection(key).GetChildren().Select(child => child.Key)];
@@ -166,8 +164,7 @@ internal sealed class SettingReader(IConfigurationSection section)
         : span < TimeSpan.FromMinutes(1) ? $"{span.TotalSeconds:0}s"
         : span.TotalHours % 1 != 0 ? $"{span.TotalMinutes:0}m" : $"{span.TotalHours:0}h";
 
-    private T ReadValue<T>(string key, T defaultValue, Func<string, T?> parse, string allowed)
-        where T : struct
+    private T ReadValue<T>(string key, T defaultValue, Func<string, object?> parse, string allowed)
     {
         if (Raw(key) is not { } text)
         {
@@ -176,10 +173,10 @@ internal sealed class SettingReader(IConfigurationSection section)
 
         if (parse(text) is { } value)
         {
-            return value;
+            return (T)value;
         }
 
-        Refuse(key, text, allowed);
+        AddProblem($"{section.Path}:{key} is \"{text}\": allowed is {allowed}.");
         return defaultValue;
     }
 
@@ -191,7 +188,4 @@ internal sealed class SettingReader(IConfigurationSection section)
 
     private static IReadOnlyList<string> ItemsOf(string? text) =>
         [.. (text ?? "").Split([',', ';']).Select(SettingText.Clean).Where(item => item.Length > 0)];
-
-    private void Refuse(string key, string text, string allowed) =>
-        AddProblem($"{section.Path}:{key} is \"{text}\": allowed is {allowed}.");
 }
