@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
+using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
@@ -10,9 +11,6 @@ namespace Coordinator.Client;
 /// </summary>
 public sealed class KeptKey : IAsyncDisposable, IDisposable
 {
-    private static readonly TimeSpan RetryMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(30);
-
     private readonly CoordinatorConfiguration _configuration;
     private readonly Func<long?> _session;
     private readonly TimeProvider _time;
@@ -89,7 +87,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     {
         // None of this is for whoever has asked for the key.
         await Task.Yield();
-        TimeSpan pause = RetryMin;
+        ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
         while (true)
         {
             try
@@ -101,7 +99,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                     if (!hasBegun || update.Changes.Any(change => change.Kind == ConfigChangeKind.Deleted))
                         await PutBackAsync(ended).ConfigureAwait(false);
                     hasBegun = true;
-                    pause = RetryMin;
+                    backoff.Reset();
                 }
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
@@ -110,8 +108,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
             }
             catch (Exception e) when (e is TimeoutException || (e is CoordinatorException refused && !ErrorRules.IsForGood(refused.Code)))
             {
-                await Task.Delay(pause, _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                pause = 2 * pause < RetryMax ? 2 * pause : RetryMax;
+                await Task.Delay(backoff.NextDelay(), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Machine;
 
 /// <summary>
@@ -12,12 +14,7 @@ internal sealed class Backoff(int seed, TimeSpan max)
     public TimeSpan BeforeReconnect(int failures, int endpoints) => failures <= endpoints ? TimeSpan.Zero : Pause(failures - endpoints);
 
     /// <param name="attempt">1 for the first pause.</param>
-    public TimeSpan Pause(int attempt)
-    {
-        double factor = Math.Pow(2, Math.Min(attempt, 20) - 1);
-        TimeSpan full = First * factor < max ? First * factor : max;
-        return full * (0.5 + _random.NextDouble() / 2);
-    }
+    public TimeSpan Pause(int attempt) => ExponentialBackoff.ApplyJitter(ExponentialBackoff.GetDelay(First, max, attempt - 1), _random);
 
     /// <summary>Up to half as much more.</summary>
     public TimeSpan Spread(TimeSpan time) => time * (1 + _random.NextDouble() / 2);

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
@@ -15,8 +16,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// <summary>At least; each client takes up to half as long besides, so that they don't all come at once after a change of leader.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromSeconds(10);
 
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromHours(1);
+    private readonly ExponentialBackoff _retryBackoff = new(TimeSpan.FromMinutes(1), TimeSpan.FromHours(1));
 
     // New requests are held back while the old connection drains.
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(250);
@@ -28,7 +28,6 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     // The connection that is being opened.
     private int? _number;
     private TimeSpan _giveUpAt = TimeSpan.MaxValue;
-    private TimeSpan _pause = FirstPause;
     private TimeSpan _notBefore = TimeSpan.MinValue;
 
     public TimeSpan NextDue => _giveUpAt;
@@ -89,7 +88,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     public void OnWelcome()
     {
         if (link.Endpoint == _leader)
-            _pause = FirstPause;
+            _retryBackoff.Reset();
     }
 
     /// <summary>It can't be reached from here, or not in time.</summary>
@@ -127,9 +126,5 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     }
 
     /// <summary>The longer, the more often it was in vain.</summary>
-    private void Rest()
-    {
-        _notBefore = clock.Monotonic + _pause;
-        _pause = Earlier(2 * _pause, LongestPause);
-    }
+    private void Rest() => _notBefore = clock.Monotonic + _retryBackoff.NextDelay();
 }

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Machine;
 
 /// <summary>What the machine is told before it starts. Valid: whoever makes one has checked it.</summary>
@@ -46,7 +48,7 @@ internal sealed record MachineOptions
     /// </summary>
     /// <param name="rounds">How often all endpoints have been tried since the last good answer.</param>
     public TimeSpan ConnectMax(int rounds) =>
-        Max(SilenceMax, Min(SilenceMax * Math.Pow(2, Math.Min(rounds, 10)), TimeSpan.FromSeconds(5)));
+        Max(SilenceMax, ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
 
     /// <summary>How often a quorum is asked for where nothing but a silo's own state is shown.</summary>
     public static readonly TimeSpan QuorumAskedEvery = TimeSpan.FromSeconds(15);
@@ -60,7 +62,7 @@ internal sealed record MachineOptions
     {
         // One address may stand for several silos.
         int rounds = cutOffs / Math.Max(Endpoints.Count, 3);
-        return Min(SilenceMax * Math.Pow(2, Math.Min(rounds, 10)), TimeSpan.FromSeconds(15));
+        return ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
     }
 
     /// <summary>A tick that comes later than this after it was due shows that the client itself stood still.</summary>

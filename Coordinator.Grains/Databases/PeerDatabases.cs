@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -42,7 +43,8 @@ internal sealed class PeerDatabases(
     /// <exception cref="CorruptRowException">Its row is damaged.</exception>
     public async Task<Guid?> StorageIdAsync(PeerKey key, PeerDatabase database, CancellationToken cancellationToken)
     {
-        for (TimeSpan delay = RetryMin; ; delay = Longer(delay))
+        ExponentialBackoff backoff = new(RetryMin, RetryMax);
+        while (true)
         {
             try
             {
@@ -52,7 +54,7 @@ internal sealed class PeerDatabases(
             {
                 HostLog.ReactivationWaits(log, key.ToString(), e.Message);
             }
-            await Task.Delay(delay, time, cancellationToken);
+            await Task.Delay(backoff.NextDelay(), time, cancellationToken);
         }
     }
 
@@ -109,7 +111,8 @@ internal sealed class PeerDatabases(
             DataSource = locations.IsShared ? options.DataSource : null,
             OpenTimeout = TimeSpan.FromSeconds(2),
         };
-        for (TimeSpan delay = RetryMin; ; delay = Longer(delay))
+        ExponentialBackoff backoff = new(RetryMin, RetryMax);
+        while (true)
         {
             try
             {
@@ -119,9 +122,7 @@ internal sealed class PeerDatabases(
             {
                 OrleansLog.DatabaseWaits(log, location, e.Message);
             }
-            await Task.Delay(delay, time, _stopping.Token);
+            await Task.Delay(backoff.NextDelay(), time, _stopping.Token);
         }
     }
-
-    private static TimeSpan Longer(TimeSpan delay) => delay * 2 < RetryMax ? delay * 2 : RetryMax;
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Coordinator.Contracts;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Orleans;
@@ -23,7 +24,7 @@ internal sealed class PeerTombstones(TimeProvider time)
     {
         TimeSpan stands = First;
         if (_tombstones.TryGetValue(key, out Tombstone? last) && ran <= last.Stands)
-            stands = last.Stands * 2 < Longest ? last.Stands * 2 : Longest;
+            stands = ExponentialBackoff.GetDelay(last.Stands, Longest, doublings: 1);
         _tombstones[key] = new Tombstone(time.GetTimestamp(), stands);
         return stands;
     }

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -16,9 +17,6 @@ internal sealed class WitnessTable : IAsyncDisposable
 {
     /// <summary>Rows of one statement.</summary>
     private const int RowsMax = 1024;
-
-    private static readonly TimeSpan RetryMin = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(2);
 
     /// <summary>After each statement: a silo whose peers are all busy writes in few large ones, not in many small ones.</summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
@@ -174,7 +172,8 @@ internal sealed class WitnessTable : IAsyncDisposable
     /// <summary>However long the database is away: an activation must not go on without it, and a peer that runs does.</summary>
     private async Task<T> UntilAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
-        for (TimeSpan delay = RetryMin; ; delay = delay * 2 < RetryMax ? delay * 2 : RetryMax)
+        ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
+        while (true)
         {
             try
             {
@@ -192,7 +191,7 @@ internal sealed class WitnessTable : IAsyncDisposable
             {
                 OrleansLog.WitnessWaits(_log, e.Message);
             }
-            await Task.Delay(delay, _time, cancellationToken);
+            await Task.Delay(backoff.NextDelay(), _time, cancellationToken);
         }
     }
 

@@ -18,7 +18,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     private readonly SemaphoreSlim _admission = new(1, 1);
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
-    private readonly LinkBackoff _backoff = new(context.Options.BackoffMin, context.Options.BackoffMax);
+    private readonly ExponentialBackoff _backoff = new(context.Options.BackoffMin, context.Options.BackoffMax);
     private readonly LinkCounters _counters = new();
     private readonly Lock _telling = new();
     private volatile LinkConnection? _current;
@@ -181,7 +181,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     {
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         await Task.WhenAny(
-            Task.Delay(_backoff.Next(), context.Time, over.Token),
+            Task.Delay(_backoff.NextDelayWithJitter(), context.Time, over.Token),
             _wake.Reader.WaitToReadAsync(over.Token).AsTask());
         if (_wake.Reader.TryRead(out _))
             _backoff.Reset();

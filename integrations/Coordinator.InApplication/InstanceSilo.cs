@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Net.WebSockets;
 using Coordinator.Client;
+using Coordinator.Contracts;
 using Coordinator.Hosting;
 using Coordinator.Installation;
 using Coordinator.Silo.Hosts;
@@ -171,9 +172,9 @@ internal sealed class InstanceSilo(
             }
             pause = isRefused ? RefusedPause
                 : Stopwatch.GetElapsedTime(startedAt) > RefusedPause ? PauseMin
-                : pause * 2 < PauseMax ? pause * 2 : PauseMax;
+                : ExponentialBackoff.GetDelay(pause, PauseMax, doublings: 1);
             // Not all instances at once, after something that has befallen them all.
-            await Task.Delay(pause * (0.5 + (Random.Shared.NextDouble() / 2)), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(ExponentialBackoff.ApplyJitter(pause, Random.Shared), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Npgsql;
 
 namespace Coordinator.Installation.Postgres;
@@ -9,8 +10,6 @@ namespace Coordinator.Installation.Postgres;
 internal sealed class PrivatePostgres : IDisposable
 {
     private static readonly TimeSpan WatchInterval = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan RestartDelayMin = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan RestartDelayMax = TimeSpan.FromSeconds(5);
 
     private const string TurnName = "postgres.turn";
 
@@ -199,8 +198,10 @@ internal sealed class PrivatePostgres : IDisposable
     private async Task<Postmaster> RestartAsync(
         ServerLauncher launcher, ServerAddress address, CancellationToken stopping)
     {
-        for (TimeSpan delay = RestartDelayMin; ; delay = Min(delay * 2, RestartDelayMax))
+        ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(200), TimeSpan.FromSeconds(5));
+        while (true)
         {
+            TimeSpan delay = backoff.NextDelay();
             try
             {
                 using IDisposable turn = await TakeTurnAsync(stopping);
@@ -215,6 +216,4 @@ internal sealed class PrivatePostgres : IDisposable
             await Task.Delay(delay, _time, stopping);
         }
     }
-
-    private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 }

@@ -55,7 +55,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
                 bool goesOn = now is { Plan.IsUneven: true } && before is { Plan.IsUneven: true };
                 bool isMoving = goesOn && (await MoveAsync(now!.Plan.Steps) | now.DiffersFrom(before!));
                 pause = isMoving ? _silo.Interval / LooksWhileMoving
-                    : goesOn && 2 * pause < _silo.Interval ? 2 * pause : _silo.Interval;
+                    : goesOn ? ExponentialBackoff.GetDelay(pause, _silo.Interval, doublings: 1) : _silo.Interval;
                 before = now;
             }
         }

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
@@ -15,8 +16,7 @@ internal sealed class PeerStorageWorker(
     ILogger log)
     : IAsyncDisposable
 {
-    public static readonly TimeSpan RetryMin = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryMin = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _stopping = new();
     private Task _write = Task.CompletedTask;
@@ -101,7 +101,8 @@ internal sealed class PeerStorageWorker(
     /// </summary>
     private async Task RecordAsync(StorageWitness record)
     {
-        for (TimeSpan delay = RetryMin; !_stopping.IsCancellationRequested; delay = Longer(delay))
+        ExponentialBackoff backoff = CreateBackoff();
+        while (!_stopping.IsCancellationRequested)
         {
             try
             {
@@ -119,7 +120,7 @@ internal sealed class PeerStorageWorker(
             catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
             {
                 HostLog.WitnessNotWritten(log, key.ToString(), problem);
-                await Task.Delay(delay, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(backoff.NextDelay(), time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -153,7 +154,8 @@ internal sealed class PeerStorageWorker(
     {
         // The write in doubt must have ended here before its fate is settled there.
         await _write;
-        for (TimeSpan delay = RetryMin; !_stopping.IsCancellationRequested; delay = Longer(delay))
+        ExponentialBackoff backoff = CreateBackoff();
+        while (!_stopping.IsCancellationRequested)
         {
             try
             {
@@ -164,7 +166,7 @@ internal sealed class PeerStorageWorker(
                     post(input);
                     return;
                 }
-                await Task.Delay(delay, time, _stopping.Token);
+                await Task.Delay(backoff.NextDelay(), time, _stopping.Token);
             }
             catch (OperationCanceledException)
             {
@@ -203,5 +205,5 @@ internal sealed class PeerStorageWorker(
     private static PeerInput.Halt Missing() => new(
         ServiceState.Quarantined, "The peer's row is missing: it comes back only under a new peer id.");
 
-    public static TimeSpan Longer(TimeSpan delay) => delay * 2 < RetryMax ? delay * 2 : RetryMax;
+    public static ExponentialBackoff CreateBackoff() => new(RetryMin, TimeSpan.FromSeconds(2));
 }

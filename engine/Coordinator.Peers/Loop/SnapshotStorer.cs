@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
@@ -24,7 +25,8 @@ internal sealed class SnapshotStorer(PeerKey key, PeerDatabase database, TimePro
 
     private async Task<bool> WriteChunkAsync(SnapshotBytes snapshot, int chunk, ReadOnlyMemory<byte> data, CancellationToken stopping)
     {
-        for (TimeSpan delay = PeerStorageWorker.RetryMin; !stopping.IsCancellationRequested; delay = PeerStorageWorker.Longer(delay))
+        ExponentialBackoff backoff = PeerStorageWorker.CreateBackoff();
+        while (!stopping.IsCancellationRequested)
         {
             try
             {
@@ -34,7 +36,7 @@ internal sealed class SnapshotStorer(PeerKey key, PeerDatabase database, TimePro
                     return true;
                 }
 
-                await Task.Delay(delay, time, stopping);
+                await Task.Delay(backoff.NextDelay(), time, stopping);
             }
             catch (OperationCanceledException)
             {

@@ -5,6 +5,7 @@ using Coordinator.Client.Releases;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -14,9 +15,6 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, ISettingsOnTrial, IDisposable
 {
-    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromMinutes(1);
-
     /// <summary>So long at most are changes that come one upon the other gathered before the application has them.</summary>
     private static readonly TimeSpan GatheringMax = TimeSpan.FromMilliseconds(200);
 
@@ -233,7 +231,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     private async Task FollowAsync(long revision)
     {
-        TimeSpan pause = PauseMin;
+        ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
         await WhenServedAsync().ConfigureAwait(false);
         while (!_stopping.IsCancellationRequested)
         {
@@ -246,7 +244,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                     await foreach (long taken in FollowFromAsync(revision + 1).ConfigureAwait(false))
                     {
                         revision = taken;
-                        pause = PauseMin;
+                        backoff.Reset();
                     }
                 }
             }
@@ -267,8 +265,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 SettingsLog.Interrupted(_log, _prefix, e.Message);
                 revision = 0;
             }
-            await Task.Delay(pause, CancellationToken.None).ConfigureAwait(false);
-            pause = pause * 2 < PauseMax ? pause * 2 : PauseMax;
+            await Task.Delay(backoff.NextDelay(), CancellationToken.None).ConfigureAwait(false);
         }
     }
 

@@ -47,10 +47,7 @@ internal sealed class JobProcess(
     {
         RunResult result = new() { Outcome = outcome, Message = message };
         if (failures < retries)
-        {
-            double delay = Math.Min(retryDelay.TotalMicroseconds * Math.Pow(2, failures), RetryDelayMax.TotalMicroseconds);
-            result.RetryAfterUs = (long)delay;
-        }
+            result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, RetryDelayMax, failures).TotalMicroseconds;
         return new CrontabResult(FailureOf(code), result);
     }
 

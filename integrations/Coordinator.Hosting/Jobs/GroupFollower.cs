@@ -59,7 +59,7 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
     private async Task ObserveAsync(long session, CancellationToken stopping)
     {
         await Task.Yield();
-        RetryPause pause = new(PauseMin, PauseMax);
+        ExponentialBackoff pause = new(PauseMin, PauseMax);
         while (IsPresent(session))
         {
             try
@@ -85,7 +85,7 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
             catch (Exception e)
             {
                 JobLog.NotFollowed(log, LogLevel.Warning, group, e.Message);
-                await Task.Delay(pause.Next(), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(pause.NextDelayWithJitter(), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

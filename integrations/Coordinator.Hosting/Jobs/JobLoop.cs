@@ -32,7 +32,7 @@ internal sealed class JobLoop(
     private static readonly TimeSpan TurnEach = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan TurnsMax = TimeSpan.FromMilliseconds(500);
 
-    private readonly RetryPause _pause = new(PauseMin, PauseMax);
+    private readonly ExponentialBackoff _pause = new(PauseMin, PauseMax);
     private string? _trouble;
     private bool _isToldOccupied;
 
@@ -51,7 +51,7 @@ internal sealed class JobLoop(
                     _trouble = null;
                     // As when it was put in a session that gives way to another one just now.
                     if (!followers.IsFollowing(state))
-                        await Task.Delay(_pause.Next(), time, stopping);
+                        await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
                     continue;
                 }
                 JobStep step = state.Next(time.GetUtcNow());
@@ -65,7 +65,7 @@ internal sealed class JobLoop(
                 // An outage of hours is one warning, not one for each try.
                 JobLog.NotReached(log, e.Message == _trouble ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 _trouble = e.Message;
-                await Task.Delay(_pause.Next(), time, stopping);
+                await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
             }
         }
     }
@@ -157,7 +157,7 @@ internal sealed class JobLoop(
 
     private async Task TellOccupiedAsync(CancellationToken stopping)
     {
-        state.Occupied(time.GetUtcNow(), _pause.Next());
+        state.Occupied(time.GetUtcNow(), _pause.NextDelayWithJitter());
         if (_isToldOccupied)
             return;
         HoldingDescription? held = await client.Locks.DescribeAsync(state.Name, stopping);

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Contracts;
 using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Hosting;
@@ -98,13 +99,7 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     }
 
     /// <param name="failures">Of this run so far.</param>
-    internal TimeSpan? RetryDelayAfter(int failures)
-    {
-        if (failures > Retries)
-            return null;
-        double factor = Math.Pow(2, failures - 1);
-        return RetryDelay * factor < TimeMax ? RetryDelay * factor : TimeMax;
-    }
+    internal TimeSpan? RetryDelayAfter(int failures) => failures > Retries ? null : ExponentialBackoff.GetDelay(RetryDelay, TimeMax, failures - 1);
 
     private static string Unknown<T>(string option, T value) where T : struct, Enum =>
         $"{option} is {value}, and has to be {string.Join(", ", Enum.GetNames<T>()[..^1])} or {Enum.GetNames<T>()[^1]}.";

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -42,7 +43,7 @@ internal sealed class LeaderServiceRunner<TService>(
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Tell(stopping), null);
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Tell(stopping), null);
-        RetryPause pause = new(_options.RetryDelay, _options.RetryDelayMax);
+        ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
         try
         {
             while (true)
@@ -60,7 +61,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     pause.Reset();
                 if (fault is null)
                     continue;
-                TimeSpan next = pause.Next();
+                TimeSpan next = pause.NextDelayWithJitter();
                 LeaderLog.Failed(log, fault, state.Name, next);
                 await Task.Delay(next, time, stopping.Token);
             }
@@ -80,7 +81,7 @@ internal sealed class LeaderServiceRunner<TService>(
     /// <summary>Until this instance leads, however long the cluster is away.</summary>
     private async Task<HoldingHandle> CampaignAsync(CancellationToken stopping)
     {
-        RetryPause pause = new(_options.RetryDelay, _options.RetryDelayMax);
+        ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
         string? known = null;
         while (true)
         {
@@ -101,7 +102,7 @@ internal sealed class LeaderServiceRunner<TService>(
                 LeaderLog.NotCampaigned(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 known = e.Message;
             }
-            await Task.Delay(pause.Next(), time, stopping);
+            await Task.Delay(pause.NextDelayWithJitter(), time, stopping);
         }
     }
 

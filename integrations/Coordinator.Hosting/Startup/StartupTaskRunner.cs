@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
@@ -27,7 +28,7 @@ internal sealed class StartupTaskRunner(
     /// <summary>However long the cluster is away.</summary>
     private async Task<LockHandle> AcquireAsync(CancellationToken cancellationToken)
     {
-        RetryPause pause = new(PauseMin, PauseMax);
+        ExponentialBackoff pause = new(PauseMin, PauseMax);
         string? known = null;
         while (true)
         {
@@ -45,7 +46,7 @@ internal sealed class StartupTaskRunner(
                 JobLog.TaskNotReached(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, task.Name, e.Message);
                 known = e.Message;
             }
-            await Task.Delay(pause.Next(), time, cancellationToken);
+            await Task.Delay(pause.NextDelayWithJitter(), time, cancellationToken);
         }
     }
 

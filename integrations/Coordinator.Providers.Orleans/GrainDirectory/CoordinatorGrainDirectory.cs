@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.GrainDirectory;
 using Orleans.Runtime;
+using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
 namespace Coordinator.Providers.Orleans.GrainDirectory;
 
@@ -19,7 +20,6 @@ internal sealed partial class CoordinatorGrainDirectory(
 {
     // With a check and two deletions for each.
     private const int GrainsPerTransaction = 40;
-    private static readonly TimeSpan RetryMax = TimeSpan.FromMinutes(1);
 
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
 
@@ -75,12 +75,9 @@ internal sealed partial class CoordinatorGrainDirectory(
     {
         foreach (SiloAddress silo in siloAddresses)
         {
-            TimeSpan pause = TimeSpan.FromSeconds(1);
+            ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
             while (!await TryUnregisterAsync(silo, cancellationToken).ConfigureAwait(false))
-            {
-                await Task.Delay(pause, cancellationToken).ConfigureAwait(false);
-                pause = pause * 2 < RetryMax ? pause * 2 : RetryMax;
-            }
+                await Task.Delay(backoff.NextDelay(), cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -15,8 +15,6 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 internal sealed class ReleaseFollower
 {
-    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
 
     /// <summary>So long an instance has to be well with a release before others should get it.</summary>
@@ -340,7 +338,7 @@ internal sealed class ReleaseFollower
 
     private async Task FollowAsync(CancellationToken stopping)
     {
-        TimeSpan pause = PauseMin;
+        ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
         // Of one that doesn't know them nothing is asked: by its access policy they would be somebody else's keys.
         await _reporter.WhenHeard.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
@@ -352,7 +350,7 @@ internal sealed class ReleaseFollower
                 if (!_settings.IsOfAnother(snapshot))
                 {
                     await TakeAsync(() => _known.Replace(snapshot), stopping).ConfigureAwait(false);
-                    pause = PauseMin;
+                    backoff.Reset();
                     await FollowFromAsync(prefix, snapshot.NextRevision, stopping).ConfigureAwait(false);
                 }
             }
@@ -369,8 +367,7 @@ internal sealed class ReleaseFollower
             {
                 SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
             }
-            await Task.Delay(pause, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            pause = pause * 2 < PauseMax ? pause * 2 : PauseMax;
+            await Task.Delay(backoff.NextDelay(), stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Hosting.Planning;
 
 /// <summary>
@@ -8,12 +10,10 @@ namespace Coordinator.Hosting.Planning;
 internal sealed class LeaderClock
 {
     private static readonly TimeSpan Memory = TimeSpan.FromDays(2);
-    private static readonly TimeSpan StepMin = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan StepMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
+    private readonly ExponentialBackoff _step = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(2));
     private TimeSpan _ahead;
-    private TimeSpan _step = StepMin;
     private DateTimeOffset _learnedAt = DateTimeOffset.MinValue;
 
     /// <summary>The leader's time when this instance's is <paramref name="own"/>.</summary>
@@ -29,9 +29,8 @@ internal sealed class LeaderClock
     {
         lock (_gate)
         {
-            _ahead = own - due + _step;
+            _ahead = own - due + _step.NextDelay();
             _learnedAt = own;
-            _step = _step * 2 < StepMax ? _step * 2 : StepMax;
         }
     }
 
@@ -40,7 +39,7 @@ internal sealed class LeaderClock
     {
         lock (_gate)
         {
-            _step = StepMin;
+            _step.Reset();
             TimeSpan ahead = own > leaders ? own - leaders : TimeSpan.Zero;
             if (ahead <= Ahead(own))
                 (_ahead, _learnedAt) = (ahead, own);
