@@ -29,7 +29,7 @@ public sealed class ArrowsTests
             "Coordinator.Installation", ["Coordinator.Client", "Coordinator.Peers"],
             [
                 "Microsoft.Extensions.Configuration.CommandLine", "Microsoft.Extensions.Configuration.EnvironmentVariables",
-                "Microsoft.Extensions.Configuration.Json", "Microsoft.Extensions.Logging.Abstractions",
+                "Microsoft.Extensions.Configuration.Json", "Microsoft.Extensions.Logging.Abstractions", "System.CommandLine",
             ]
         },
         {

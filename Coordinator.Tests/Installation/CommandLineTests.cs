@@ -20,7 +20,9 @@ public sealed class CommandLineTests
     [InlineData("postgres://me:SECRET@db/app")]
     [InlineData("recover", "pln", "--database", "Host=db;Password=SECRET")]
     [InlineData("recover", "plan", "--database", "Host=db", "Password=SECRET", "x")]
-    [InlineData("recover", "plan", "--database=Host=db;Password=SECRET")]
+    [InlineData("recover", "plan", "--database=Host=db;Password=SECRET", "x")]
+    [InlineData("recover", "plan", "--database:postgres://me:SECRET@db/app", "x")]
+    [InlineData("recover", "rebuild", "--database", "Host=db", "Password=SECRET")]
     [InlineData("snapshot", "save", "--database", "Host=db;Password=SECRET")]
     public async Task A_password_in_a_wrong_place_is_not_repeated(params string[] args)
     {
@@ -33,6 +35,28 @@ public sealed class CommandLineTests
         Assert.Contains("not understood", refusal.Message, StringComparison.Ordinal);
         Assert.DoesNotContain("SECRET", refusal.Message, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("--group is \"y\"", "snapshot", "save", "file", "--group", "1", "--group", "y")]
+    [InlineData("--group is \"-1\"", "recover", "plan", "--data", "folder", "--yes", "id", "--group", "-1")]
+    [InlineData("--group or --all", "snapshot", "save", "--all", "true", "--all", "--group", "1")]
+    [InlineData("--group or --all", "recover", "rebuild", "@file", "--data", "folder", "--group", "1", "--all")]
+    [InlineData("snapshot save FILE", "snapshot", "save", "--al")]
+    [InlineData("snapshot save FILE", "snapshot", "save", "file", "--url")]
+    [InlineData("snapshot save FILE", "recover", "plan", "--data", "folder", "--data")]
+    [InlineData("snapshot save FILE", "certificates", "--help")]
+    public async Task An_invalid_operator_command_is_rejected_with_its_reason(string reason, params string[] args)
+    {
+        StartupException error = await Assert.ThrowsAsync<StartupException>(() => OperatorCommands.RunAsync(args, CancellationToken.None));
+
+        Assert.Equal(ExitCode.BadOptions, error.ExitCode);
+        Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("b.json", "--config", "a.json", "--CONFIG=b.json")]
+    [InlineData(null, "--data", "--config", "--listen", "x")]
+    public void The_last_config_option_names_the_file(string? file, params string[] args) => Assert.Equal(file, CommandLine.FindConfigFile(args));
 
     [Theory]
     [InlineData(true, "--version")]

@@ -1,4 +1,7 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Globalization;
+using Coordinator.Client.Connection;
 
 namespace Coordinator.Installation.Operator;
 
@@ -52,21 +55,50 @@ internal static class OperatorCommands
         }
     }
 
-    /// <exception cref="StartupException">It is no number of a group.</exception>
-    public static int GroupOf(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int group)
-        ? group
+    /// <summary>Parses the value of --group. Returns null if the option is absent.</summary>
+    /// <exception cref="StartupException">The value is not a group number, or --all is also specified.</exception>
+    public static int? GroupOf(string? text, bool isAll) => text is null ? null
+        : isAll ? throw new StartupException(ExitCode.BadOptions, $"It is --group or --all. There are:\n\n{OperatorCommands.Commands}")
+        : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int group) ? group
         : throw new StartupException(ExitCode.BadOptions, $"--group is \"{text}\": allowed is the number of a group, from 0 on.");
 
     /// <exception cref="StartupException">It is not understood, or cannot be done.</exception>
-    internal static Task RunAsync(string[] args, CancellationToken stopping) => args switch
+    internal static Task RunAsync(string[] args, CancellationToken stopping)
     {
-        ["snapshot", "save", .. var words] => SnapshotSaveCommand.RunAsync(words, stopping),
-        ["snapshot", "show", var path] => SnapshotShowCommand.RunAsync(path),
-        ["certificates", var folder, .. var names] when !folder.StartsWith('-') => CertificatesCommand.RunAsync(folder, names, Console.Out),
-        ["health", .. var words] => HealthCommand.RunAsync(words, Console.Out, stopping),
-        ["recover", "plan", .. var silos] => RecoverCommand.PlanAsync(silos, Console.Out, stopping),
-        ["recover", "rebuild", var file, .. var silos] => RecoverCommand.RebuildAsync(file, silos, Console.Out, stopping),
-        _ => throw new StartupException(
-            ExitCode.BadOptions, $"\"{RedactedArguments.All(args)}\" is not understood. There are:\n\n{Commands}"),
-    };
+        Argument<string> path = new("path");
+        Argument<string[]> names = new("names");
+        // These are arrays because an option may be repeated. The last value wins.
+        Option<string[]> url = new("--url"), group = new("--group"), yes = new("--yes");
+        Option<bool> all = new("--all") { Arity = ArgumentArity.Zero };
+        RecoverOptions recover = new($"Which silos are left? There are:\n\n{OperatorCommands.Commands}");
+        Command root = new("coordinator")
+        {
+            new Command("snapshot") { new Command("save") { path, url, group, all }, new Command("show") { path } },
+            new Command("recover") { recover.AddTo(new Command("plan") { yes }, group), recover.AddTo(new Command("rebuild") { path, yes }, group) },
+            new Command("certificates") { path, names },
+            new Command("health") { names },
+        };
+        ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
+        // The library accepts "--data a --data", which would silently omit a server from a recovery.
+        bool lacksValue = parsed.CommandResult.Children.OfType<OptionResult>()
+            .Any(result => result.Option is Option<string[]> && result.Tokens.Count < result.IdentifierTokenCount);
+        // The library's error messages are never shown, because they quote arguments that may contain a password.
+        return (parsed.Errors.Count == 0 && !lacksValue ? parsed.CommandResult.Command.Name : null) switch
+        {
+            "save" when !Target().StartsWith("--", StringComparison.Ordinal) => SnapshotSaveCommand.SaveAsync(
+                Target(), GroupOf(Last(group), parsed.GetValue(all)) ?? (parsed.GetValue(all) ? null : 0), Last(url) ?? ListenAddress.Default,
+                ClientEnvironment.Read(), stopping),
+            "show" => SnapshotShowCommand.RunAsync(Target()),
+            "plan" => recover.CreateCommand(parsed, Last(group), Console.Out).PlanAsync(stopping),
+            // The path must come first. A later word could be part of an unquoted connection string.
+            "rebuild" when Target() == args[2] => recover.CreateCommand(parsed, Last(group), Console.Out).RebuildAsync(Target(), Last(yes), stopping),
+            "certificates" when !Target().StartsWith('-') => CertificatesCommand.RunAsync(Target(), parsed.GetValue(names) ?? [], Console.Out),
+            "health" => HealthCommand.RunAsync(args[1..], Console.Out, stopping),
+            _ => throw new StartupException(
+                ExitCode.BadOptions, $"\"{RedactedArguments.All(args)}\" is not understood. There are:\n\n{Commands}"),
+        };
+
+        string Target() => parsed.GetRequiredValue(path);
+        string? Last(Option<string[]> option) => parsed.GetValue(option)?.LastOrDefault();
+    }
 }

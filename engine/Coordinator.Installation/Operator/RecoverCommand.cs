@@ -10,28 +10,17 @@ namespace Coordinator.Installation.Operator;
 /// file, of which --restore makes a new cluster.
 /// </summary>
 /// <param name="output">For people.</param>
-internal sealed class RecoverCommand(TextWriter output)
+internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? selectedGroup, bool isAll, TextWriter output)
 {
-    private readonly List<SiloToRecover> _silos = [];
-    private string? _confirmed;
-    private int? _group;
-    private bool _isAll;
-
-    /// <returns>One for each group that was asked for.</returns>
-    public static Task<IReadOnlyList<RecoveryPlan>> PlanAsync(IReadOnlyList<string> args, TextWriter output, CancellationToken stopping) =>
-        Parse(args, output).PlanAsync(stopping);
-
     /// <param name="path">A file, or with --all a folder with one of each group.</param>
-    public static Task RebuildAsync(string path, IReadOnlyList<string> args, TextWriter output, CancellationToken stopping)
-    {
-        RecoverCommand command = Parse(args, output);
-        return command._isAll ? command.RebuildAllAsync(path, stopping) : command.RebuildAsync(path, stopping);
-    }
+    /// <param name="confirmedId">The cluster id from --yes, or null to prompt for it.</param>
+    public Task RebuildAsync(string path, string? confirmedId, CancellationToken stopping) =>
+        isAll ? RebuildAllAsync(path, confirmedId, stopping) : RebuildOneAsync(path, confirmedId, stopping);
 
-    private async Task RebuildAsync(string file, CancellationToken stopping)
+    private async Task RebuildOneAsync(string file, string? confirmedId, CancellationToken stopping)
     {
         await using NewSnapshotFile target = NewSnapshotFile.Create(file);
-        IReadOnlyList<RecoveryPlan> plans = await ConfirmedAsync(stopping);
+        IReadOnlyList<RecoveryPlan> plans = await ConfirmedAsync(confirmedId, stopping);
         await WriteAsync(target.Stream, plans[0], stopping);
         SnapshotFile made = target.Verify();
         target.Keep();
@@ -41,10 +30,10 @@ internal sealed class RecoverCommand(TextWriter output)
     }
 
     /// <summary>A group that has a quorum is rebuilt with the others: they are restored together.</summary>
-    private async Task RebuildAllAsync(string folder, CancellationToken stopping)
+    private async Task RebuildAllAsync(string folder, string? confirmedId, CancellationToken stopping)
     {
         using NewSnapshotFolder target = NewSnapshotFolder.Create(folder);
-        foreach (RecoveryPlan plan in await ConfirmedAsync(stopping))
+        foreach (RecoveryPlan plan in await ConfirmedAsync(confirmedId, stopping))
             await target.AddAsync(plan.Group, stream => WriteAsync(stream, plan, stopping));
         target.Keep();
         await SnapshotShowCommand.RunAsync(target.Path, output);
@@ -52,7 +41,7 @@ internal sealed class RecoverCommand(TextWriter output)
             "Start silos on empty data folders with --restore and this folder. Never start one of the old silos again.");
     }
 
-    private async Task<IReadOnlyList<RecoveryPlan>> ConfirmedAsync(CancellationToken stopping)
+    private async Task<IReadOnlyList<RecoveryPlan>> ConfirmedAsync(string? confirmedId, CancellationToken stopping)
     {
         IReadOnlyList<RecoveryPlan> plans = await PlanAsync(stopping);
         if (plans.All(plan => plan.HasQuorum))
@@ -60,44 +49,18 @@ internal sealed class RecoverCommand(TextWriter output)
             throw new StartupException(
                 ExitCode.Failed, "Nothing was made: a quorum is here. Start its silos; what is lost can be replaced then.");
         }
-        await ConfirmAsync(plans[0], stopping);
+        await ConfirmAsync(plans[0], confirmedId, stopping);
         return plans;
     }
 
-    private static RecoverCommand Parse(IReadOnlyList<string> args, TextWriter output)
-    {
-        var command = new RecoverCommand(output);
-        for (int i = 0; i < args.Count; i++)
-        {
-            string option = args[i];
-            if (option == "--all")
-            {
-                command._isAll = true;
-                continue;
-            }
-            if (++i == args.Count || !(SiloToRecover.IsOption(option) || option is "--yes" or "--group"))
-                throw new StartupException(ExitCode.BadOptions, $"\"{RedactedArguments.One(args, Math.Min(i, args.Count - 1))}\" is not understood. There are:\n\n{OperatorCommands.Commands}");
-            if (option == "--yes")
-                command._confirmed = args[i];
-            else if (option == "--group")
-                command._group = OperatorCommands.GroupOf(args[i]);
-            else
-                command._silos.Add(new SiloToRecover(option, args[i]));
-        }
-        if (command is { _isAll: true, _group: not null })
-            throw new StartupException(ExitCode.BadOptions, $"It is --group or --all. There are:\n\n{OperatorCommands.Commands}");
-        return command._silos.Count > 0
-            ? command
-            : throw new StartupException(ExitCode.BadOptions, $"Which silos are left? There are:\n\n{OperatorCommands.Commands}");
-    }
-
-    private async Task<IReadOnlyList<RecoveryPlan>> PlanAsync(CancellationToken stopping)
+    /// <returns>One for each group that was asked for.</returns>
+    public async Task<IReadOnlyList<RecoveryPlan>> PlanAsync(CancellationToken stopping)
     {
         List<SurvivingDatabase> databases = [];
-        foreach (SiloToRecover silo in _silos)
+        foreach (SiloToRecover silo in silos)
             databases.Add(await silo.ReadAsync(stopping));
         // Databases of two clusters are refused by the first plan.
-        int?[] groups = _isAll ? [.. Enumerable.Range(0, databases.Max(one => one.Groups)).Select(group => (int?)group)] : [_group];
+        int?[] groups = isAll ? [.. Enumerable.Range(0, databases.Max(one => one.Groups)).Select(group => (int?)group)] : [selectedGroup];
         List<RecoveryPlan> plans = [];
         foreach (int? group in groups)
             plans.Add(await PlanAsync(group is { } one ? [.. databases.Select(all => all.OfGroup(one))] : databases, group));
@@ -118,9 +81,8 @@ internal sealed class RecoverCommand(TextWriter output)
         }
     }
 
-    private async Task ConfirmAsync(RecoveryPlan plan, CancellationToken stopping)
+    private async Task ConfirmAsync(RecoveryPlan plan, string? typed, CancellationToken stopping)
     {
-        string? typed = _confirmed;
         if (typed is null)
         {
             await output.WriteAsync("What is lost will be given up. Type the cluster's id to go on: ");

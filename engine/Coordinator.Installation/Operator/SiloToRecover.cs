@@ -13,8 +13,6 @@ namespace Coordinator.Installation.Operator;
 /// </summary>
 internal sealed record SiloToRecover(string Option, string Value)
 {
-    public static bool IsOption(string word) => word is "--config" or "--data" or "--database";
-
     /// <exception cref="StartupException">It cannot be read.</exception>
     public async Task<SurvivingDatabase> ReadAsync(CancellationToken stopping)
     {

@@ -1,5 +1,4 @@
 using Coordinator.Client;
-using Coordinator.Client.Connection;
 using Coordinator.Grains.Backup;
 
 namespace Coordinator.Installation.Operator;
@@ -10,33 +9,6 @@ namespace Coordinator.Installation.Operator;
 /// </summary>
 internal static class SnapshotSaveCommand
 {
-    /// <param name="words">A file or folder, and before or after it --all, --url and --group, the last two with their values.</param>
-    /// <exception cref="StartupException">The words are not understood.</exception>
-    public static Task RunAsync(IReadOnlyList<string> words, CancellationToken stopping)
-    {
-        List<string> paths = [];
-        string url = ListenAddress.Default;
-        int? group = null;
-        bool isAll = false;
-        for (int i = 0; i < words.Count; i++)
-        {
-            if (words[i] == "--url" && i + 1 < words.Count)
-                url = words[++i];
-            else if (words[i] == "--group" && i + 1 < words.Count)
-                group = OperatorCommands.GroupOf(words[++i]);
-            else if (words[i] == "--all")
-                isAll = true;
-            else
-                paths.Add(words[i]);
-        }
-        if (paths is not [var path] || path.StartsWith("--", StringComparison.Ordinal) || (isAll && group is not null))
-        {
-            throw new StartupException(
-                ExitCode.BadOptions, $"\"snapshot save {RedactedArguments.All(words)}\" is not understood. There are:\n\n{OperatorCommands.Commands}");
-        }
-        return SaveAsync(path, isAll ? null : group ?? 0, url, ClientEnvironment.Read(), stopping);
-    }
-
     /// <param name="path">Of a new file; of a new folder if it is for all groups.</param>
     /// <param name="group">Null: all.</param>
     /// <param name="options">Whom to trust, and the access token.</param>

@@ -63,18 +63,7 @@ internal static class CommandLine
     public static bool AsksForHelp(IEnumerable<string> args) => args.Any(arg => arg is "--help" or "-h" or "-?");
 
     /// <summary>The file that --config names, the last one counts; null: none.</summary>
-    public static string? FindConfigFile(IReadOnlyList<string> args)
-    {
-        string? file = null;
-        for (int i = 0; i < args.Count; i++)
-        {
-            if (args[i].Equals(ConfigFile, StringComparison.OrdinalIgnoreCase) && i + 1 < args.Count)
-                file = args[++i];
-            else if (args[i].StartsWith(ConfigFile + "=", StringComparison.OrdinalIgnoreCase))
-                file = args[i][(ConfigFile.Length + 1)..];
-        }
-        return file;
-    }
+    public static string? FindConfigFile(string[] args) => new ConfigurationBuilder().AddCommandLine(args, ShortNames).Build()[ShortNames[ConfigFile]];
 
     /// <exception cref="StartupException">A word is not understood.</exception>
     public static void Check(IReadOnlyList<string> args)

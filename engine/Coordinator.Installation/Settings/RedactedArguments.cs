@@ -14,7 +14,7 @@ internal static class RedactedArguments
     {
         string word = words[at];
         if (word.StartsWith("--", StringComparison.Ordinal))
-            return word.Split('=')[0];
+            return word.Split('=')[0] is var name && name.Contains('@', StringComparison.Ordinal) ? Hidden : name;
 
         // A value that the shell has cut at its spaces is several words.
         bool followsSecret = words.Take(at).Any(before =>

@@ -10,6 +10,8 @@ namespace Coordinator.Control;
 /// <summary>What the silo's own program does for operators, by the same code: snapshots, certificates, and what is left without a quorum.</summary>
 internal static class OperatorCommands
 {
+    private const string NoSilosMessage = "Which silos are left? Name each of them, with --data, --config or --database.";
+
     public static Command Snapshot() => new("snapshot", "Saves what a group is as a file, and shows such files.") { Save(), Show() };
 
     public static Command Certificates()
@@ -39,13 +41,13 @@ internal static class OperatorCommands
 
     private static Command Plan()
     {
-        Survivors survivors = new();
+        RecoverOptions survivors = new(NoSilosMessage);
         Command plan = new("plan", "What is left of a group that has lost its quorum; changes nothing.");
-        survivors.AddTo(plan);
+        survivors.AddTo(plan, ClusterCommands.Group);
         plan.SetAction(async (parsed, cancelled) =>
         {
             TextWriter output = Output.IsJson(parsed) ? TextWriter.Null : Console.Out;
-            foreach (RecoveryPlan found in await RecoverCommand.PlanAsync(survivors.WordsOf(parsed), output, cancelled))
+            foreach (RecoveryPlan found in await survivors.CreateCommand(parsed, GroupText(parsed), output).PlanAsync(cancelled))
             {
                 if (Output.IsJson(parsed))
                     Output.WriteJson(ShownPlan.Of(found));
@@ -57,17 +59,17 @@ internal static class OperatorCommands
 
     private static Command Rebuild()
     {
-        Survivors survivors = new();
+        RecoverOptions survivors = new(NoSilosMessage);
         Argument<string> path = new("file") { Description = "A new snapshot file, for a silo's --restore; with --all a new folder." };
         Option<string?> yes = new("--yes") { Description = "The cluster's id; without it, it is asked for.", HelpName = "id" };
         Command rebuild = new("rebuild", "Writes what is left into a new file. What is lost is given up.") { path, yes };
-        survivors.AddTo(rebuild);
+        survivors.AddTo(rebuild, ClusterCommands.Group);
         rebuild.SetAction(async (parsed, cancelled) =>
         {
-            string[] confirmed = parsed.GetValue(yes) is { } id ? ["--yes", id] : [];
+            string? confirmed = parsed.GetValue(yes);
             // Who has to confirm it needs to read what is lost.
-            TextWriter output = !Output.IsJson(parsed) ? Console.Out : confirmed is [] ? Console.Error : TextWriter.Null;
-            await RecoverCommand.RebuildAsync(parsed.GetRequiredValue(path), [.. survivors.WordsOf(parsed), .. confirmed], output, cancelled);
+            TextWriter output = !Output.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
+            await survivors.CreateCommand(parsed, GroupText(parsed), output).RebuildAsync(parsed.GetRequiredValue(path), confirmed, cancelled);
             if (Output.IsJson(parsed))
                 ShownSnapshot.Write(parsed.GetRequiredValue(path));
             return ExitCode.Done;
@@ -129,37 +131,5 @@ internal static class OperatorCommands
     /// <summary>Whether the silo said nothing at all, or stopped in the middle.</summary>
     private static bool IsSilence(StartupException problem) => problem.InnerException is HttpRequestException or OperationCanceledException;
 
-    /// <summary>Which stopped silos are left, said as to the silo's own program.</summary>
-    private sealed class Survivors
-    {
-        private readonly Option<string[]>[] _silos =
-        [
-            new("--data") { Description = "Data folder of a stopped silo with a private PostgreSQL; repeat each of these for several.", HelpName = "folder" },
-            new("--config") { Description = "Configuration file of a stopped silo.", HelpName = "file" },
-            new("--database") { Description = "Connection string of a stopped silo's database.", HelpName = "text" },
-        ];
-
-        private readonly Option<bool> _all = new("--all") { Description = "All groups." };
-
-        public void AddTo(Command command)
-        {
-            foreach (Option<string[]> silo in _silos)
-                command.Add(silo);
-            command.Add(ClusterCommands.Group);
-            command.Add(_all);
-        }
-
-        public string[] WordsOf(ParseResult parsed)
-        {
-            string[] silos = [.. _silos.SelectMany(silo => (parsed.GetValue(silo) ?? []).SelectMany(value => new[] { silo.Name, value }))];
-            if (silos.Length == 0)
-                throw new ArgumentException("Which silos are left? Name each of them, with --data, --config or --database.");
-            return
-            [
-                .. silos,
-                .. parsed.GetValue(ClusterCommands.Group) is { } group ? new[] { "--group", group.ToString(CultureInfo.InvariantCulture) } : [],
-                .. parsed.GetValue(_all) ? new[] { "--all" } : [],
-            ];
-        }
-    }
+    private static string? GroupText(ParseResult parsed) => parsed.GetValue(ClusterCommands.Group)?.ToString(CultureInfo.InvariantCulture);
 }

@@ -1,0 +1,34 @@
+using System.CommandLine;
+
+namespace Coordinator.Installation.Operator;
+
+/// <summary>The options of "recover plan" and "recover rebuild" that the server and coordctl share.</summary>
+/// <param name="noSilosMessage">The error message for a command line that names no server.</param>
+internal sealed class RecoverOptions(string noSilosMessage)
+{
+    private readonly Option<string[]>[] _silos =
+    [
+        new("--data") { Description = "Data folder of a stopped silo with a private PostgreSQL; repeat each of these for several.", HelpName = "folder" },
+        new("--config") { Description = "Configuration file of a stopped silo.", HelpName = "file" },
+        new("--database") { Description = "Connection string of a stopped silo's database.", HelpName = "text" },
+    ];
+
+    private readonly Option<bool> _all = new("--all") { Description = "All groups." };
+
+    /// <param name="group">The program's own --group option.</param>
+    public Command AddTo(Command command, Option group)
+    {
+        foreach (Option option in (Option[])[.. _silos, group, _all])
+            command.Add(option);
+        return command;
+    }
+
+    /// <exception cref="StartupException">No server is named, or the options contradict each other.</exception>
+    public RecoverCommand CreateCommand(ParseResult parsed, string? group, TextWriter output)
+    {
+        SiloToRecover[] silos = [.. _silos.SelectMany(option => (parsed.GetValue(option) ?? []).Select(value => new SiloToRecover(option.Name, value)))];
+        if (silos.Length == 0)
+            throw new StartupException(ExitCode.BadOptions, noSilosMessage);
+        return new RecoverCommand(silos, OperatorCommands.GroupOf(group, parsed.GetValue(_all)), parsed.GetValue(_all), output);
+    }
+}
