@@ -155,20 +155,13 @@ internal sealed partial class OrleansFounding
             return null;
         DateTimeOffset[] times = await Task.WhenAll(stored.Select(async location =>
             await (await databases.OpenAsync(location.SiloId, cancellationToken)).ReadLatestTimeAsync(cancellationToken)));
-        ClusterBootstrap bootstrap = Decide([.. stored.Select(location => (location.SiloId, location.StorageId))], times.Max());
+        ClusterBootstrap bootstrap = _bootstrapper.Plan([.. stored.Select(location => (location.SiloId, location.StorageId))], times.Max());
         // This write decides: a silo that comes second is refused, and joins this cluster instead.
         await HandOnAsync(stored[0], bootstrap, cancellationToken);
         stored[0] = stored[0] with { Bootstrap = bootstrap.ToByteArray() };
-        TellFounded(new Guid(bootstrap.ClusterId.Span), options.Groups * stored.Count, bootstrap.Index);
+        HostLog.ClusterFounded(log, new Guid(bootstrap.ClusterId.Span), options.Groups, options.Groups * stored.Count);
+        _bootstrapper.LogRestored(bootstrap.Index);
         return bootstrap;
-    }
-
-    private ClusterBootstrap Decide(IReadOnlyList<(string Place, Guid StorageId)> told, DateTimeOffset now)
-    {
-        if (options.Restore is { } files)
-            return RestoredBootstrap.Create(files, told, now);
-        (Guid clusterId, IReadOnlyList<NewPeer> peers) = Create(told, now);
-        return GroupBootstrap.ToWire(clusterId, peers);
     }
 
     /// <summary>Whether this silo is part of the cluster, and able to give these databases their parts, where that is due.</summary>
@@ -212,9 +205,7 @@ internal sealed partial class OrleansFounding
         }
         IReadOnlyList<NewPeer> own = GroupBootstrap.PartOf(bootstrap, location, options.Restore);
         PeerDatabase database = await databases.OpenAsync(location.SiloId, cancellationToken);
-        await PeerActivation.PrepareAsync(own, database, witness, cancellationToken);
-        await database.BootstrapSiloAsync(
-            new Guid(bootstrap.ClusterId.Span), own, location with { Bootstrap = bootstrap.ToByteArray() }, cancellationToken);
+        await _bootstrapper.StorePartAsync(database, location, bootstrap, own, cancellationToken);
     }
 
     /// <summary>For a database that is not reached: assumes the peers that it was founded with.</summary>

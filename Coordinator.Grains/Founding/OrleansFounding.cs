@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using Coordinator.Contracts;
-using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
@@ -21,6 +19,7 @@ internal sealed partial class OrleansFounding(
 {
     private static readonly TimeSpan AskAgain = TimeSpan.FromSeconds(1);
 
+    private readonly Bootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, witness, log);
     private readonly ConcurrentDictionary<string, StoredSilo> _settled = new(StringComparer.Ordinal);
     private IReadOnlyList<Claim> _late = [];
     private volatile ClusterBootstrap? _bootstrap;
@@ -125,15 +124,10 @@ internal sealed partial class OrleansFounding(
             throw new GroupStartException(emptied);
         if (!await one.MayFoundAsync(cancellationToken))
             return null;
-        (Guid clusterId, IReadOnlyList<NewPeer> peers) = Create(
-            Enumerable.Range(1, options.Peers).Select(
-                number => (PeerStorageLocations.SharedLocation(new(number)), new Guid(RandomNumberGenerator.GetBytes(16)))),
-            await database.ReadLatestTimeAsync(cancellationToken), options.Restore);
-        if (witness.Renews)
-            await PeerActivation.PrepareAsync(peers, database, witness, cancellationToken);
-        await database.BootstrapAsync(clusterId, options.Groups, peers, cancellationToken, restore.Order?.ToByteArray());
-        TellFounded(clusterId, peers.Count, peers[0].SnapshotIndex);
-        KnownCluster.Remember(witness, clusterId);
+        (string, Guid)[] places =
+            [.. Enumerable.Range(1, options.Peers).Select(number => (PeerStorageLocations.SharedLocation(new(number)), GroupBootstrap.RandomId()))];
+        (Guid clusterId, IReadOnlyList<NewPeer> peers) = await _bootstrapper.CreateSharedAsync(
+            database, group => GroupBootstrap.LocationsOf(places, group), prepareMarkers: witness.Renews, cancellationToken);
         LearnShared(peers.Select(peer => peer.Key));
         return clusterId;
     }
@@ -142,16 +136,5 @@ internal sealed partial class OrleansFounding(
     {
         foreach (PeerKey key in keys)
             locations.Learn(key, PeerStorageLocations.SharedLocation(key.Peer));
-    }
-
-    private (Guid ClusterId, IReadOnlyList<NewPeer> Peers) Create(
-        IEnumerable<(string Place, Guid StorageId)> told, DateTimeOffset now, ClusterRestore? files = null) =>
-        GroupBootstrap.Create(options.Groups, [.. told], options.State, now, files);
-
-    private void TellFounded(Guid clusterId, int peers, long start)
-    {
-        HostLog.ClusterFounded(log, clusterId, options.Groups, peers);
-        foreach (SnapshotFile file in options.Restore?.Files ?? [])
-            HostLog.Restored(log, file.Header.Group, file.Header.ClusterId, file.Header.Index, start);
     }
 }

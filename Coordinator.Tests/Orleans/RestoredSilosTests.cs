@@ -123,7 +123,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await using PeerDatabase database = await OpenAsync(Server.ConnectionString(Database));
         RestoreOrder order = RestoredBootstrap.OrderOf(Files)!;
         (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrap.Create(
-            Count, 3, "one", Options().State, TimeProvider.System.GetUtcNow(), Files);
+            Count, _ => GroupBootstrap.LocationsIn("one", 3), Options().State, TimeProvider.System.GetUtcNow(), Files);
         await database.BootstrapAsync(clusterId, Count, peers, CancellationToken.None, order.ToByteArray());
         var cluster = new ClusterBootstrap
         {

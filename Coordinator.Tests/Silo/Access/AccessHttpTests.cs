@@ -88,7 +88,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     [Fact]
     public async Task In_a_new_cluster_without_a_policy_a_token_does_everything_but_administer()
     {
-        NewPeer founded = GroupBootstrap.Create(1, 1, "a", StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
+        NewPeer founded = GroupBootstrap.Create(1, _ => GroupBootstrap.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
         await using StateGateway group = new(CoordinationState.ReadSnapshot(founded.SnapshotData).Settings);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options =>
         {

@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
 
 namespace Coordinator.Grains;
 
@@ -78,11 +77,7 @@ internal sealed partial class ClusterFounding
     private ClusterBootstrap Found(Dictionary<string, Guid> told, DateTimeOffset now)
     {
         told[options.SiloId] = _stored!.StorageId;
-        (string, Guid)[] silos = [.. _silos.Select(silo => (silo, told[silo]))];
         _isFounder = true;
-        if (options.Restore is { } restore)
-            return RestoredBootstrap.Create(restore, silos, now);
-        (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrap.Create(options.Groups, silos, options.State, now);
-        return GroupBootstrap.ToWire(clusterId, peers);
+        return _bootstrapper.Plan([.. _silos.Select(silo => (silo, told[silo]))], now);
     }
 }

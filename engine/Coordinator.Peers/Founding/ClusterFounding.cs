@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
-using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
@@ -22,6 +21,7 @@ internal sealed partial class ClusterFounding(
 
     private readonly string[] _silos = [.. options.Silos.Select(silo => silo.SiloId).Order(StringComparer.Ordinal)];
     private readonly RestoreOrder? _restore = RestoredBootstrap.OrderOf(options.Restore);
+    private readonly Bootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, options.Witness, log);
     private readonly SemaphoreSlim _takingPart = new(1, 1);
     private volatile StoredSilo? _stored;
     private volatile ClusterBootstrap? _known;
@@ -152,17 +152,14 @@ internal sealed partial class ClusterFounding(
             _known = bootstrap;
             return (clusterId, []);
         }
-        StoredSilo settled = stored with { Bootstrap = bootstrap.ToByteArray() };
-        await PeerActivation.PrepareAsync(own, database, options.Witness, cancellationToken);
-        await database.BootstrapSiloAsync(clusterId, own, settled, cancellationToken);
+        StoredSilo settled = await _bootstrapper.StorePartAsync(database, stored, bootstrap, own, cancellationToken);
         // Reported only now that it is durable: the others rely on it.
         _stored = settled;
         _known = bootstrap;
         if (_isFounder)
             HostLog.ClusterFounded(log, clusterId, options.Groups, options.Groups * _silos.Length);
         HostLog.TookPart(log, clusterId, own.Count);
-        foreach (SnapshotFile file in options.Restore?.Files ?? [])
-            HostLog.Restored(log, file.Header.Group, file.Header.ClusterId, file.Header.Index, bootstrap.Index);
+        _bootstrapper.LogRestored(bootstrap.Index);
         return await ReadAsync(cancellationToken);
     }
 

@@ -1,6 +1,4 @@
-using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
-using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
@@ -47,17 +45,9 @@ internal static class EmbeddedFounding
         }
         if (EarlierStorage.ProblemOfFounding(options.Witness, restores: options.Restore is not null) is { } emptied)
             throw new GroupStartException(emptied);
-        (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrap.Create(
-            options.Groups, options.Peers, options.SiloId, options.State, await database.ReadLatestTimeAsync(cancellationToken),
-            options.Restore);
         // The next start has to know the cluster as this silo's, also if this one ends before a peer has run.
-        await PeerActivation.PrepareAsync(peers, database, options.Witness, cancellationToken);
-        await database.BootstrapAsync(
-            clusterId, options.Groups, peers, cancellationToken, RestoredBootstrap.OrderOf(options.Restore)?.ToByteArray());
-        KnownCluster.Remember(options.Witness, clusterId);
-        HostLog.ClusterFounded(log, clusterId, options.Groups, peers.Count);
-        foreach (SnapshotFile file in options.Restore?.Files ?? [])
-            HostLog.Restored(log, file.Header.Group, file.Header.ClusterId, file.Header.Index, peers[0].SnapshotIndex);
+        await new Bootstrapper(options.Groups, options.State, options.Restore, options.Witness, log).CreateSharedAsync(
+            database, _ => GroupBootstrap.LocationsIn(options.SiloId, options.Peers), prepareMarkers: true, cancellationToken);
         return await database.ReadClusterAsync(cancellationToken)
             ?? throw new GroupStartException("The cluster that was just bootstrapped is not there.");
     }

@@ -20,21 +20,25 @@ internal static class GroupBootstrap
     /// <summary>The term before any election.</summary>
     public static readonly Term FirstTerm = new(1);
 
-    /// <summary>All peers of all groups in one silo.</summary>
-    /// <param name="count">Of each group.</param>
+    /// <param name="locationsOf">Returns the silos and storage ids of a group's peers.</param>
     /// <param name="restore">What the groups are made of; null: of nothing.</param>
     public static (Guid ClusterId, IReadOnlyList<NewPeer> Peers) Create(
-        int groups, int count, string siloId, StateSettings settings, DateTimeOffset now, ClusterRestore? restore = null)
+        int groups, Func<int, (string Silo, Guid StorageId)[]> locationsOf, StateSettings settings, DateTimeOffset now,
+        ClusterRestore? restore = null)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
-        return Create(groups, _ => [.. Enumerable.Range(0, count).Select(_ => (siloId, RandomId()))], settings, now, restore);
+        Guid clusterId = RandomId();
+        long index = restore?.SafeStartAt(now) ?? StartAt(now);
+        return (clusterId, [.. Enumerable.Range(0, groups).SelectMany(group => PeersOf(
+            clusterId, group, locationsOf(group), index,
+            membership => restore?.Make(membership, index, FirstTerm) ?? Empty(settings, membership, index)))]);
     }
 
-    /// <summary>A peer of each group in each silo.</summary>
-    /// <param name="silos">With the storage id that each has reported; those of its peers are derived from it.</param>
-    public static (Guid ClusterId, IReadOnlyList<NewPeer> Peers) Create(
-        int groups, IReadOnlyList<(string Silo, Guid StorageId)> silos, StateSettings settings, DateTimeOffset now,
-        ClusterRestore? restore = null) => Create(groups, group => LocationsOf(silos, group), settings, now, restore);
+    /// <summary>Places all peers of a group in one silo, each with a random storage id.</summary>
+    public static (string Silo, Guid StorageId)[] LocationsIn(string siloId, int count)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
+        return [.. Enumerable.Range(0, count).Select(_ => (siloId, RandomId()))];
+    }
 
     /// <summary>A group's peer 1, 2 and so on, one in each silo.</summary>
     public static (string Silo, Guid StorageId)[] LocationsOf(IReadOnlyList<(string Silo, Guid StorageId)> silos, int group) =>
@@ -83,13 +87,12 @@ internal static class GroupBootstrap
         term == FirstTerm && lastIndex == snapshotIndex;
 
     /// <summary>The form in which silos tell each other how the cluster was founded.</summary>
-    /// <param name="peers">Of all groups, in the order of groups.</param>
-    public static ClusterBootstrap ToWire(Guid clusterId, IReadOnlyList<NewPeer> peers)
+    public static ClusterBootstrap ToWire((Guid ClusterId, IReadOnlyList<NewPeer> Peers) cluster)
     {
-        NewPeer[] first = [.. peers.DistinctBy(peer => peer.Key.Group)];
+        NewPeer[] first = [.. cluster.Peers.DistinctBy(peer => peer.Key.Group)];
         var bootstrap = new ClusterBootstrap
         {
-            ClusterId = ByteString.CopyFrom(clusterId.ToByteArray()),
+            ClusterId = ByteString.CopyFrom(cluster.ClusterId.ToByteArray()),
             Index = first[0].SnapshotIndex,
             Term = first[0].SnapshotTerm.Value,
             Snapshot = ByteString.CopyFrom(first[0].SnapshotData.Span),
@@ -142,17 +145,6 @@ internal static class GroupBootstrap
     /// fencing token or a revision a second time (rule 19). So of all clocks that are known the one that is ahead counts.
     /// </summary>
     private static long StartAt(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
-
-    private static (Guid ClusterId, IReadOnlyList<NewPeer> Peers) Create(
-        int groups, Func<int, (string Silo, Guid StorageId)[]> locationsOf, StateSettings settings, DateTimeOffset now,
-        ClusterRestore? restore)
-    {
-        Guid clusterId = RandomId();
-        long index = restore?.SafeStartAt(now) ?? StartAt(now);
-        return (clusterId, [.. Enumerable.Range(0, groups).SelectMany(group => PeersOf(
-            clusterId, group, locationsOf(group), index,
-            membership => restore?.Make(membership, index, FirstTerm) ?? Empty(settings, membership, index)))]);
-    }
 
     private static CoordinationState Empty(StateSettings settings, GroupMembership membership, long index) =>
         CoordinationState.Create(settings with { OperatorsAdminister = true }, membership, index, FirstTerm, baseRevision: index);

@@ -1,0 +1,51 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Backup;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.State;
+using Google.Protobuf;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Creates a cluster after the host's checks pass (rule 1). Invariant: one transaction stores all first peers of a
+/// database, after any durability markers for them. Markers that a crash leaves behind do not block the next attempt.
+/// </summary>
+internal sealed class Bootstrapper(int groups, StateSettings state, ClusterRestore? restore, WitnessOptions witness, ILogger log)
+{
+    /// <summary>Creates the cluster in a database that all peers share.</summary>
+    public async Task<(Guid ClusterId, IReadOnlyList<NewPeer> Peers)> CreateSharedAsync(
+        PeerDatabase database, Func<int, (string Silo, Guid StorageId)[]> locationsOf, bool prepareMarkers, CancellationToken cancellationToken)
+    {
+        (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrap.Create(
+            groups, locationsOf, state, await database.ReadLatestTimeAsync(cancellationToken), restore);
+        if (prepareMarkers)
+            await PeerActivation.PrepareAsync(peers, database, witness, cancellationToken);
+        await database.BootstrapAsync(clusterId, groups, peers, cancellationToken, RestoredBootstrap.OrderOf(restore)?.ToByteArray());
+        HostLog.ClusterFounded(log, clusterId, groups, peers.Count);
+        LogRestored(peers[0].SnapshotIndex);
+        KnownCluster.Remember(witness, clusterId);
+        return (clusterId, peers);
+    }
+
+    /// <summary>Plans a cluster with a database for each peer. Storing the first part commits the plan.</summary>
+    public ClusterBootstrap Plan(IReadOnlyList<(string Silo, Guid StorageId)> silos, DateTimeOffset now) => restore is not null
+        ? RestoredBootstrap.Create(restore, silos, now)
+        : GroupBootstrap.ToWire(GroupBootstrap.Create(groups, group => GroupBootstrap.LocationsOf(silos, group), state, now));
+
+    /// <summary>Stores one database's peers together with the plan, and returns the updated silo row.</summary>
+    public async Task<StoredSilo> StorePartAsync(
+        PeerDatabase database, StoredSilo silo, ClusterBootstrap plan, IReadOnlyList<NewPeer> peers, CancellationToken cancellationToken)
+    {
+        StoredSilo updated = silo with { Bootstrap = plan.ToByteArray() };
+        await PeerActivation.PrepareAsync(peers, database, witness, cancellationToken);
+        await database.BootstrapSiloAsync(new Guid(plan.ClusterId.Span), peers, updated, cancellationToken);
+        return updated;
+    }
+
+    public void LogRestored(long startIndex)
+    {
+        foreach (SnapshotFile file in restore?.Files ?? [])
+            HostLog.Restored(log, file.Header.Group, file.Header.ClusterId, file.Header.Index, startIndex);
+    }
+}
