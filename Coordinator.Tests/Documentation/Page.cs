@@ -1,0 +1,30 @@
+using System.Text.RegularExpressions;
+using Coordinator.Tests.Architecture;
+
+namespace Coordinator.Tests.Documentation;
+
+/// <summary>A Markdown page of the user documentation.</summary>
+internal sealed partial class Page(string path)
+{
+    /// <summary>The paths of the README, the manual and the package readmes, relative to the repository.</summary>
+    public static IReadOnlyList<string> Paths { get; } =
+    [
+        .. RepositoryRoot.Files().Select(file => Path.GetRelativePath(RepositoryRoot.Path, file).Replace('\\', '/'))
+            .Where(file => UserPage().IsMatch(file)).Order(StringComparer.Ordinal),
+    ];
+
+    public string Text { get; } = File.ReadAllText(Path.Combine(RepositoryRoot.Path, path)).ReplaceLineEndings("\n");
+
+    /// <summary>The text outside the code blocks.</summary>
+    public string Prose => CodeBlock().Replace(Text, "");
+
+    /// <summary>Returns the contents of the code blocks in the given language.</summary>
+    public IEnumerable<string> Blocks(string language) =>
+        CodeBlock().Matches(Text).Where(block => block.Groups["language"].Value == language).Select(block => block.Groups["code"].Value);
+
+    [GeneratedRegex(@"^(README|docs/.+|integrations/[^/]+/README)\.md$")]
+    private static partial Regex UserPage();
+
+    [GeneratedRegex(@"^ *```(?<language>\w*)\n(?<code>.*?)^ *```", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex CodeBlock();
+}

@@ -1,0 +1,10 @@
+- name: Architecture
+  href: architecture.md
+- name: Safety rules
+  href: safety-rules.md
+- name: Storage
+  href: storage.md
+- name: Hosts
+  href: hosts.md
+- name: How it is tested
+  href: testing.md

@@ -1,0 +1,14 @@
+- name: Guarantees and limits
+  href: guarantees.md
+- name: Options
+  href: options.md
+- name: HTTP API
+  href: http.md
+- name: coordctl
+  href: coordctl.md
+- name: Events and metrics
+  href: events-and-metrics.md
+- name: Performance
+  href: performance.md
+- name: Packages
+  href: packages.md

@@ -1,0 +1,12 @@
+- name: Getting started
+  href: getting-started/
+- name: Guides
+  href: guides/
+- name: Operations
+  href: operations/
+- name: Reference
+  href: reference/
+- name: Internals
+  href: internals/
+- name: .NET API
+  href: ../artifacts/docs/api/
