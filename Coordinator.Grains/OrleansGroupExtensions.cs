@@ -1,10 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
+using Orleans.Runtime.Hosting;
 
 namespace Coordinator.Grains.Orleans;
 
@@ -19,12 +21,8 @@ internal static class OrleansGroupExtensions
     {
         options.Validate();
         builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, (_, _) => OrleansTables.Source(options.ConnectionString, options.DataSource));
-        builder.AddAdoNetGrainDirectory(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((directory, services) =>
-        {
-            directory.Invariant = OrleansTables.Invariant;
-            directory.DataSource = OrleansTables.SourceOf(services);
-        }));
-        GrainDirectoryLifetime.LastThrough(builder.Services, OrleansGroups.ProviderName);
+        builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new ActivationTable(
+            OrleansTables.SourceOf(services), services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId));
         builder.AddAdoNetGrainStorage(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((storage, services) =>
         {
             storage.Invariant = OrleansTables.Invariant;
@@ -42,16 +40,18 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton<PeersHereClient>();
         builder.Services.AddSingleton(services => new OwnMembershipMonitor(
             services.GetRequiredService<IClusterMembershipService>(), services.GetRequiredService<ISiloStatusOracle>(),
-            TimeProvider.System, services.GetRequiredService<ILogger<OwnMembershipMonitor>>()));
+            TimeProvider.System, OrleansLog.For<OwnMembershipMonitor>(services)));
         builder.Services.AddSingleton(_ => new SiloConnections(TimeProvider.System));
         builder.Services.AddOptions<SiloConnectionOptions>().Configure<SiloConnections>((connections, known) => known.Follow(connections));
         builder.Services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
-        builder.Services.AddSingleton<SiloDeaths>();
-        builder.Services.AddSingleton<PeerSupervisor>();
-        builder.Services.AddSingleton<PeerBalancer>();
+        builder.Services.AddSingleton(CreateWithLogger<SiloDeaths>);
+        builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
+        builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycle>();
         return builder;
     }
+
+    private static T CreateWithLogger<T>(IServiceProvider services) => ActivatorUtilities.CreateInstance<T>(services, OrleansLog.For<T>(services));
 }
 
 /// <summary>

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains.Orleans;
@@ -5,6 +6,10 @@ namespace Coordinator.Grains.Orleans;
 /// <summary>All that the Orleans host's peers log. Event ids 3100 to 3199 are stable.</summary>
 internal static partial class OrleansLog
 {
+    /// <summary>Creates the logger of a class. Categories keep the namespace of earlier releases, because users filter on them.</summary>
+    public static ILogger For<T>(IServiceProvider services) =>
+        services.GetRequiredService<ILoggerFactory>().CreateLogger($"Coordinator.Grains.Orleans.{typeof(T).Name}");
+
     [LoggerMessage(3100, LogLevel.Warning, "Database {Place} of a peer cannot be used now: {Problem}")]
     public static partial void DatabaseWaits(ILogger log, string place, string problem);
 

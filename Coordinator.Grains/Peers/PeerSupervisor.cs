@@ -13,7 +13,7 @@ namespace Coordinator.Grains.Orleans;
 [SuppressMessage("Reliability", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
     OrleansGroups silo, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloDeaths deaths,
-    ILogger<PeerSupervisor> log)
+    ILogger log)
 {
     /// <summary>
     /// Each inactive peer is first left to one silo, a different one for each; after this time any silo activates it.

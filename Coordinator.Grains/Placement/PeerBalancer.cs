@@ -10,7 +10,7 @@ namespace Coordinator.Grains.Orleans;
 /// peer at a time, only while all of its peers run, and its leader last. And moves a peer that waits here, for its database or
 /// for a tombstone to expire, to a silo that can run it.
 /// </summary>
-internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger<PeerBalancer> log)
+internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger log)
 {
     /// <summary>How many groups have a peer moved at the same time.</summary>
     private const int MovesMax = 16;

@@ -81,7 +81,7 @@ public static class MembershipSettings
             ILocalSiloDetails own = provider.GetRequiredService<ILocalSiloDetails>();
             // The membership service depends on this table, so it is resolved at the first read.
             Lazy<IClusterMembershipService> membership = new(provider.GetRequiredService<IClusterMembershipService>);
-            MembershipRollback rollback = new(table, own, () => membership.Value.CurrentSnapshot, provider.GetRequiredService<ILogger<MembershipRollback>>());
+            MembershipRollback rollback = new(table, own, () => membership.Value.CurrentSnapshot, OrleansLog.For<MembershipRollback>(provider));
             return new ObservedMembershipTable(
                 table, rollback, provider.GetRequiredService<SiloSigns>(), own,
                 provider.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.NumVotesForDeathDeclaration);

@@ -10,7 +10,7 @@ namespace Coordinator.Grains.Orleans;
 /// Invariant: after such a pause the silo is not ready until it has read the table.
 /// </summary>
 internal sealed class OwnMembershipMonitor(
-    IClusterMembershipService membership, ISiloStatusOracle silos, TimeProvider time, ILogger<OwnMembershipMonitor> log)
+    IClusterMembershipService membership, ISiloStatusOracle silos, TimeProvider time, ILogger log)
 {
     /// <summary>Shorter than any silence after which a silo is declared dead.</summary>
     internal static readonly TimeSpan StillMax = TimeSpan.FromSeconds(2);

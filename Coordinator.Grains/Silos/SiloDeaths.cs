@@ -9,7 +9,7 @@ namespace Coordinator.Grains.Orleans;
 /// process ran on the same machine and has ended. Who gets no confirmation leaves it to Orleans' probes.
 /// </summary>
 internal sealed class SiloDeaths(
-    SiloSigns signs, PeersHereClient others, IClusterMembershipService membership, TimeProvider time, ILogger<SiloDeaths> log)
+    SiloSigns signs, PeersHereClient others, IClusterMembershipService membership, TimeProvider time, ILogger log)
 {
     /// <summary>The kernel closes the connections of a process that was killed a moment before it has ended.</summary>
     private const int Looks = 20;

@@ -172,34 +172,6 @@ public static partial class OrleansTables
             WHERE deployment = @DeploymentId AND status = @Status AND proxy_port > 0
             """),
 
-        // Whoever is first stays; whoever comes second is told who that is.
-        ("RegisterGrainActivationKey",
-            """
-            INSERT INTO activation AS a (cluster, provider, grain, silo, activation)
-            VALUES (@ClusterId, @ProviderId, @GrainId, @SiloAddress, @ActivationId)
-            ON CONFLICT (cluster, provider, grain) DO UPDATE SET grain = a.grain
-            RETURNING cluster AS ClusterId, provider AS ProviderId, grain AS GrainId, silo AS SiloAddress, activation AS ActivationId
-            """),
-        ("UnregisterGrainActivationKey",
-            """
-            WITH gone AS (
-                DELETE FROM activation WHERE cluster = @ClusterId AND provider = @ProviderId AND grain = @GrainId
-                    AND activation = @ActivationId RETURNING 1)
-            SELECT count(*)::integer FROM gone
-            """),
-        ("LookupGrainActivationKey",
-            """
-            SELECT cluster AS ClusterId, provider AS ProviderId, grain AS GrainId, silo AS SiloAddress, activation AS ActivationId
-            FROM activation WHERE cluster = @ClusterId AND provider = @ProviderId AND grain = @GrainId
-            """),
-        ("UnregisterGrainActivationsKey",
-            """
-            WITH gone AS (
-                DELETE FROM activation WHERE cluster = @ClusterId AND provider = @ProviderId
-                    AND silo = ANY (string_to_array(@SiloAddresses, '|')) RETURNING 1)
-            SELECT count(*)::integer FROM gone
-            """),
-
         ("ReadReminderRowsKey", $"{ReminderColumns} WHERE service = @ServiceId AND grain = @GrainId"),
         ("ReadReminderRowKey",
             $"{ReminderColumns} WHERE service = @ServiceId AND grain = @GrainId AND name = @ReminderName"),

@@ -11,7 +11,7 @@ namespace Coordinator.Silo.Access;
 /// Finds out who somebody is by the token of an identity provider. Invariant: only one that is signed by the issuer, for this audience,
 /// and neither too early nor too late counts.
 /// </summary>
-internal sealed class JwtReader
+internal sealed class JwtReader : IJwtReader
 {
     /// <summary>By how much the clocks of the provider and of this silo may differ.</summary>
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(1);
@@ -42,10 +42,6 @@ internal sealed class JwtReader
             new HttpDocumentRetriever(new HttpClient { Timeout = AnswerMax }) { RequireHttps = !issuer.IsLoopback });
     }
 
-    /// <summary>Three parts; no other token has them.</summary>
-    public static bool IsJwt(string token) => token.AsSpan().Count('.') == 2;
-
-    /// <returns>The caller, or why there is none.</returns>
     public async Task<(Caller? Caller, ErrorCode Error, string Message)> ReadAsync(string token, string address, CancellationToken abandoned)
     {
         ICollection<SecurityKey> keys;

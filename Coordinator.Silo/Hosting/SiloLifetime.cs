@@ -178,7 +178,7 @@ internal sealed class SiloLifetime : IDisposable
             _logger.ListeningInsecurely(_web.Address.ToString(), string.Join(" and ", missing));
 
         Task warmUp = _options is { Orleans: not null, ConnectionString: null }
-            ? Task.Run(() => OrleansHost.WarmUpAsync(_options), CancellationToken.None)
+            ? Task.Run(() => OrleansHost.WarmUpAsync(_options.ToServerOptions(), _options.Orleans), CancellationToken.None)
             : Task.CompletedTask;
         string connectionString = await OpenPostgresAsync(stopping);
         await warmUp;
@@ -212,7 +212,8 @@ internal sealed class SiloLifetime : IDisposable
     private void RenewSecrets(CoordinatorOptions options)
     {
         _monitor!.SecretKeys = SecretKey.IdsOf(options.SecretKeys);
-        _group!.RenewSecrets(options);
+        _group!.RenewSecretKeys(options.SecretKeys);
+        (_group as ClusterHost)?.RenewLinkSecrets(options.Cluster!);
         _web.RenewSecrets(options);
     }
 
@@ -277,7 +278,7 @@ internal sealed class SiloLifetime : IDisposable
             {
                 Orleans = orleans with { Databases = await _postgres.StartForPeersAsync(orleans.PrivateDatabases, stopping) },
             };
-            return await OrleansHost.StartAsync(
+            return await OrleansStartup.StartAsync(
                 connectionString, options, _web.Certificate, orleans.Url ?? ListenAddress.ReachableFromHere(_web.Address), _restore, Serve, _web.Loggers, stopping);
         }
 
@@ -287,7 +288,7 @@ internal sealed class SiloLifetime : IDisposable
                 connectionString, _options, _restore, _web.Certificate, Serve, _web.Loggers, stopping);
         }
 
-        EmbeddedHost embedded = await EmbeddedHost.StartAsync(connectionString, _options, _restore, _web.Loggers, stopping);
+        EmbeddedHost embedded = await EmbeddedHost.StartAsync(connectionString, _options.ToServerOptions(), _restore, _web.Loggers, stopping);
         Serve(embedded);
         return embedded;
     }

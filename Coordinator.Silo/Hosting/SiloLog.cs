@@ -26,9 +26,6 @@ internal static partial class SiloLog
     [LoggerMessage(1006, LogLevel.Critical, "Another process is silo {SiloId}, as silo {Told} says: this one stops")]
     public static partial void SiloIdTaken(this ILogger logger, string siloId, string told);
 
-    [LoggerMessage(1007, LogLevel.Information, "Silo {Silo} was still listed as active, and has ended: it is dead")]
-    public static partial void SiloFoundDead(this ILogger logger, string silo);
-
     [LoggerMessage(1008, LogLevel.Warning, "This has no effect: {Setting}")]
     public static partial void SettingNotUsed(this ILogger logger, string setting);
 

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Installation;
+using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Telemetry;
 using Microsoft.AspNetCore.Connections;
@@ -209,12 +210,5 @@ internal sealed class WebServer : IAsyncDisposable
         logging.AddConsole();
         if (OperatingSystem.IsWindows() && WindowsServiceHelpers.IsWindowsService())
             logging.AddEventLog(new EventLogSettings { SourceName = "Coordinator" });
-    }
-
-    internal sealed class NoLifetime : IHostLifetime
-    {
-        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

@@ -58,7 +58,7 @@ internal sealed class ClusterHost : SiloHost
         try
         {
             host._groups = await SiloGroups.OpenAsync(
-                host.GroupOptions(options, restore), host.Transport(serve), TimeProvider.System, loggers, cancellationToken);
+                host.GroupOptions(options.ToServerOptions(), restore), host.Transport(serve), TimeProvider.System, loggers, cancellationToken);
             host._links = new SiloLinks(host.OptionsOfLinks(options.Certificate, certificate), host.Handlers(), TimeProvider.System, loggers);
             await host._links.StartAsync(cancellationToken);
         }
@@ -74,11 +74,9 @@ internal sealed class ClusterHost : SiloHost
         return host;
     }
 
-    public override void RenewSecrets(CoordinatorOptions options)
-    {
-        _groups.RenewSecretKey(SecretKey.IdOfFirst(options.SecretKeys));
-        _links.RenewSecrets(links => WithSecrets(links, options.Cluster!));
-    }
+    public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys) => _groups.RenewSecretKey(SecretKey.IdOfFirst(keys));
+
+    public void RenewLinkSecrets(ClusterOptions options) => _links.RenewSecrets(links => WithSecrets(links, options));
 
     public override async ValueTask DisposeAsync()
     {
@@ -112,16 +110,16 @@ internal sealed class ClusterHost : SiloHost
         }
     }
 
-    private SiloGroupOptions GroupOptions(CoordinatorOptions options, ClusterRestore? restore) => new()
+    private SiloGroupOptions GroupOptions(ServerOptions options, ClusterRestore? restore) => new()
     {
         Database = new PeerDatabaseOptions { ConnectionString = _connectionString },
         SiloId = _options.SiloId,
         Silos = [.. _options.Silos.Select(silo => new ClusterMember(silo.Id, silo.Url.GetLeftPart(UriPartial.Authority)))],
         Groups = options.Groups,
-        Replica = ReplicaOptionsOf(options),
-        Witness = WitnessOptionsOf(options),
+        Replica = options.Replica,
+        Witness = options.Witness,
         ReplaceLostPeersAfter = _options.ReplaceLostPeersAfter,
-        SecretKey = SecretKey.IdOfFirst(options.SecretKeys),
+        SecretKey = SecretKey.IdOfFirst(options.Interfaces.SecretKeys),
         Restore = restore,
     };
 

@@ -3,7 +3,6 @@ using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation;
-using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Hosts;
 
@@ -31,7 +30,7 @@ internal sealed class EmbeddedHost : SiloHost
     /// <param name="restore">What a new cluster is made of; null: of nothing.</param>
     /// <exception cref="StartupException">The database cannot be used, or its groups not be opened.</exception>
     public static async Task<EmbeddedHost> StartAsync(
-        string connectionString, CoordinatorOptions options, ClusterRestore? restore, ILoggerFactory loggers,
+        string connectionString, ServerOptions options, ClusterRestore? restore, ILoggerFactory loggers,
         CancellationToken cancellationToken)
     {
         string siloId = $"{Environment.MachineName}:{Environment.ProcessId}";
@@ -50,14 +49,14 @@ internal sealed class EmbeddedHost : SiloHost
     public override ValueTask DisposeAsync() => _groups.DisposeAsync();
 
     private static SiloGroupOptions GroupOptions(
-        string connectionString, CoordinatorOptions options, ClusterRestore? restore, string siloId) => new()
+        string connectionString, ServerOptions options, ClusterRestore? restore, string siloId) => new()
         {
             Database = new PeerDatabaseOptions { ConnectionString = connectionString },
             SiloId = siloId,
             Groups = options.Groups,
             Peers = options.Peers,
-            Replica = ReplicaOptionsOf(options),
-            Witness = WitnessOptionsOf(options),
+            Replica = options.Replica,
+            Witness = options.Witness,
             Restore = restore,
         };
 }

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.WebSockets;
 using Coordinator.Contracts;
-using Coordinator.Silo.Hosting;
+using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
@@ -33,7 +33,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
         builder.Services.AddSingleton(loggers);
-        builder.Services.AddSingleton<IHostLifetime, WebServer.NoLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.WebHost.UseKestrelCore().ConfigureKestrel(ConfigureKestrel);
         _app = builder.Build();
         _app.UseWebSockets(new WebSocketOptions { KeepAliveInterval = TimeSpan.Zero });

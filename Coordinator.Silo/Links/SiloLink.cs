@@ -56,10 +56,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     public IAsyncEnumerable<ForwardedAnswer> ForwardAsync(ForwardedRequest request, CancellationToken abandoned) =>
         _current is { } connection
             ? connection.Forwards.AskAsync(request, abandoned)
-            : new[] { NotReached(peer.SiloId) }.ToAsyncEnumerable();
-
-    public static ForwardedAnswer NotReached(string silo) =>
-        ForwardedAnswers.Failed(ErrorCode.NoQuorum, $"Silo {silo} is not reached; nothing was done.");
+            : new[] { OutgoingForwards.NotReached(peer.SiloId) }.ToAsyncEnumerable();
 
     /// <summary>Keeps the link open, or asks for it, until <paramref name="stopping"/>.</summary>
     public async Task RunAsync(CancellationToken stopping)

@@ -18,8 +18,7 @@ internal static class AutomaticKeys
         NpgsqlDataSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {
         OrleansOptions orleans = options.Orleans!;
-        // An in-application instance brings its own keys.
-        if (orleans.Secure is not null || orleans.Tls == OrleansTlsMode.Require)
+        if (orleans.Tls == OrleansTlsMode.Require)
             return (options, null);
         if (!await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken))
         {

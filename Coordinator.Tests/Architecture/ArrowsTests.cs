@@ -20,9 +20,8 @@ public sealed class ArrowsTests
         {
             "Coordinator.Grains", ["Coordinator.Peers"],
             [
-                "Microsoft.Orleans.Clustering.AdoNet", "Microsoft.Orleans.GrainDirectory.AdoNet",
-                "Microsoft.Orleans.Persistence.AdoNet", "Microsoft.Orleans.Reminders.AdoNet", "Microsoft.Orleans.Sdk",
-                "Microsoft.Orleans.Server", "Npgsql",
+                "Microsoft.Orleans.Clustering.AdoNet", "Microsoft.Orleans.Persistence.AdoNet", "Microsoft.Orleans.Reminders.AdoNet",
+                "Microsoft.Orleans.Sdk", "Microsoft.Orleans.Server", "Npgsql",
             ]
         },
         {
@@ -33,10 +32,15 @@ public sealed class ArrowsTests
             ]
         },
         {
-            "Coordinator.Silo", ["Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Installation"],
+            "engine/Coordinator.Server", ["Coordinator.Client", "Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Peers"],
+            ["Microsoft.Orleans.Connections.Security"]
+        },
+        { "integrations/Coordinator.InApplication", ["Coordinator.Configuration", "Coordinator.Hosting", "Coordinator.Server"], [] },
+        {
+            "Coordinator.Silo", ["Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Installation", "Coordinator.Server"],
             [
                 "Microsoft.Extensions.Hosting.Systemd", "Microsoft.Extensions.Hosting.WindowsServices",
-                "Microsoft.IdentityModel.Protocols.OpenIdConnect", "Microsoft.Orleans.Connections.Security", "Microsoft.Orleans.Sdk",
+                "Microsoft.IdentityModel.Protocols.OpenIdConnect", "Microsoft.Orleans.Connections.Security",
                 "OpenTelemetry.Exporter.OpenTelemetryProtocol", "OpenTelemetry.Extensions.Hosting",
             ]
         },

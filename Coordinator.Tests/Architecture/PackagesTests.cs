@@ -27,7 +27,7 @@ public sealed class PackagesTests
         // Anything but a lowest version would refuse applications that have a newer one.
         Assert.All(
             project.Descendants("PackageReference").Where(reference => reference.Attribute("PrivateAssets")?.Value != "all"),
-            reference => Assert.Matches("^([0-9.]+|[$][(]OrleansVersion[)])(-[a-z0-9.]+)?$", VersionOf(reference.Attribute("Include")!.Value)));
+            reference => Assert.Matches("^([0-9.]+|[$][(]OrleansVersion[)])$", VersionOf(reference.Attribute("Include")!.Value)));
     }
 
     [Theory]
@@ -38,6 +38,13 @@ public sealed class PackagesTests
         Assert.Single(project.Descendants("Description"), text => text.Value.Length is > 50 and < 300);
         Assert.DoesNotContain(project.Descendants(), element => element.Name.LocalName.StartsWith("Version", StringComparison.Ordinal));
     }
+
+    [Theory]
+    [MemberData(nameof(Names))]
+    public void A_package_does_not_reference_an_executable(string name) =>
+        Assert.DoesNotContain(Packages[name].Descendants("ProjectReference"), reference =>
+            Packages.TryGetValue(Path.GetFileNameWithoutExtension(reference.Attribute("Include")!.Value), out XDocument? referenced)
+            && (referenced.Root!.Attribute("Sdk")!.Value == "Microsoft.NET.Sdk.Web" || referenced.Descendants("OutputType").Any()));
 
     [Fact]
     public void Packages_bring_a_readme_symbols_and_their_sources()

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Coordinator.Installation;
 using Coordinator.Silo.Hosting;
-using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -30,7 +30,7 @@ public sealed class FailedSiloStartTests(PostgresServer server) : IClassFixture<
         ]).Build());
         string database = server.ConnectionString(await server.CreateDatabaseAsync());
 
-        StartupException failure = await Assert.ThrowsAsync<StartupException>(() => OrleansHost
+        StartupException failure = await Assert.ThrowsAsync<StartupException>(() => OrleansStartup
             .StartAsync(database, options, certificate: null, url: null, restore: null, _ => { }, NullLoggerFactory.Instance, CancellationToken.None)
             .WaitAsync(TimeSpan.FromSeconds(60)));
 

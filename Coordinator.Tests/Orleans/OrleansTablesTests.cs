@@ -15,13 +15,12 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>What Orleans' providers and its membership are given to work with.</summary>
 public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
-    /// <summary>As in the scripts that Orleans 10.4.2 publishes for PostgreSQL: clustering, directory, persistence, reminders; main has none.</summary>
+    /// <summary>As in the scripts that Orleans 10.4.2 publishes for PostgreSQL: clustering, persistence, reminders; main has none.</summary>
     private static readonly string[] Published =
     [
         "CleanupDefunctSiloEntriesKey", "CleanupDefunctSiloEntryKey", "DeleteMembershipTableEntriesKey", "GatewaysQueryKey",
         "InsertMembershipKey", "InsertMembershipVersionKey", "MembershipReadAllKey", "MembershipReadRowKey",
         "UpdateIAmAlivetimeKey", "UpdateMembershipKey",
-        "LookupGrainActivationKey", "RegisterGrainActivationKey", "UnregisterGrainActivationKey", "UnregisterGrainActivationsKey",
         "ClearStorageKey", "DeleteStorageKey", "ReadFromStorageKey", "WriteToStorageKey",
         "DeleteReminderRowKey", "DeleteReminderRowsKey", "ReadRangeRows1Key", "ReadRangeRows2Key", "ReadReminderRowKey",
         "ReadReminderRowsKey", "UpsertReminderRowKey",

@@ -3,6 +3,7 @@ using Coordinator.Configuration.Provider;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Coordinator.Silo.Http;
+using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
@@ -95,6 +96,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.AddInterfaceServices().Configure<IConfiguration>((options, configuration) => options.AllowedHosts =
             configuration["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts
                 ? hosts : ["*"]);
+        GrainTypes.HideFromApplication(builder.Services);
         builder.Services.AddCoordinatorClient();
         builder.Services.AddOptions<CoordinatorClientOptions>()
             .PostConfigure<InstanceSilo>((options, silo) =>

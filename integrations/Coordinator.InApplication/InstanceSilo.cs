@@ -4,7 +4,6 @@ using System.Net.WebSockets;
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Hosting;
-using Coordinator.Installation;
 using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -161,14 +160,14 @@ internal sealed class InstanceSilo(
             }
             catch (Exception e)
             {
-                string hint = e is StartupException { ExitCode: ExitCode.AddressUnavailable }
+                string hint = InstanceRun.IsAddressUnavailable(e)
                     ? " Where each instance reaches the database through a proxy of its own, say in AddCoordinator where the others reach it: options.Address." : "";
                 // Once, and not with each try.
                 if (!outage.Begun.IsCompleted || await outage.Begun != e.Message)
                     InstanceLog.TakesNoPart(_log, e.Message + hint);
                 outage.End();
                 outage.Begin(e.Message);
-                isRefused = e is StartupException { ExitCode: ExitCode.GroupNotStarted };
+                isRefused = InstanceRun.IsStorageRejected(e);
             }
             pause = isRefused ? RefusedPause
                 : Stopwatch.GetElapsedTime(startedAt) > RefusedPause ? PauseMin

@@ -1,6 +1,7 @@
 using System.Net;
 using Coordinator.Installation;
 using Coordinator.Silo.Backups;
+using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
 
@@ -96,4 +97,16 @@ internal sealed record CoordinatorOptions : StorageOptions
 
     /// <summary>What whoever starts the silo ought to know.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
+
+    public ServerOptions ToServerOptions() => new()
+    {
+        DataFolder = DataFolder,
+        Witness = new() { Folder = WitnessFolder, TrustStorage = TrustStorage },
+        Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
+        Peers = Peers,
+        Groups = Groups,
+        ElectionTimeout = ElectionTimeout,
+        HeartbeatInterval = HeartbeatInterval,
+        StateCheckEntries = StateCheckEntries,
+    };
 }

@@ -3,7 +3,6 @@ using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Silo.Links;
 using Google.Protobuf;
-using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
 

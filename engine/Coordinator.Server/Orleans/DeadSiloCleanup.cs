@@ -1,7 +1,6 @@
 using System.Net;
 using Coordinator.Grains.Orleans;
 using Coordinator.Installation;
-using Coordinator.Silo.Hosting;
 using Orleans;
 using Orleans.Runtime;
 
@@ -13,7 +12,7 @@ namespace Coordinator.Silo.Orleans;
 /// cluster it would otherwise wait for minutes. Invariant: a refused connection alone ends nobody, since a firewall refuses too,
 /// and 127.0.0.1 means another machine here.
 /// </summary>
-internal sealed class DeadSiloCleanup(
+internal sealed partial class DeadSiloCleanup(
     IMembershipTable table, SiloSigns signs, ILocalSiloDetails own, PreviousSilo previous, TimeProvider time, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -61,7 +60,7 @@ internal sealed class DeadSiloCleanup(
             entry.Status = SiloStatus.Dead;
             if (!await table.UpdateRowAsync(entry, tag, listed.Version.Next(), cancellationToken))
                 continue;
-            _logger.SiloFoundDead(dead.ToString());
+            SiloFoundDead(_logger, dead.ToString());
             return true;
         }
         return false;
@@ -110,4 +109,7 @@ internal sealed class DeadSiloCleanup(
               + "Coordinator:Orleans:Endpoint."
             : ", which lives: a firewall may refuse the connection, or another machine has the same address. Open the port, or start it "
               + "with an address that the others reach (Coordinator:Orleans:Endpoint)."));
+
+    [LoggerMessage(1007, LogLevel.Information, "Silo {Silo} was still listed as active, and has ended: it is dead")]
+    private static partial void SiloFoundDead(ILogger logger, string silo);
 }

@@ -15,7 +15,7 @@ internal sealed class Authenticator(
 {
     private const string Scheme = "Bearer ";
 
-    private readonly JwtReader? _jwt = options.Jwt is { } jwt ? new JwtReader(jwt, time) : null;
+    private readonly IJwtReader? _jwt = options.Jwt is { } jwt ? IJwtReader.Create(jwt, time) : null;
 
     // Blank is what an application has whose configuration lacks it: then nobody is the operator, and not whoever shows nothing.
     private bool HasOperator => !string.IsNullOrWhiteSpace(options.OperatorToken);
@@ -58,7 +58,7 @@ internal sealed class Authenticator(
             Identity known = new() { Name = "operator", Address = address, Operator = true };
             return (new Caller(known, _ => Task.FromResult(IsOperators(token))), ErrorCode.Ok, "");
         }
-        if (_jwt is not null && JwtReader.IsJwt(token))
+        if (_jwt is not null && IJwtReader.IsJwt(token))
             return await _jwt.ReadAsync(token, address, abandoned);
         if (!token.StartsWith(AccessTokenCache.Prefix, StringComparison.Ordinal))
             return Refuse($"That is no access token of this service: they begin with {AccessTokenCache.Prefix}");

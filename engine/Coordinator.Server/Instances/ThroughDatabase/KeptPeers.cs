@@ -2,7 +2,6 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Replica;
-using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
 
@@ -36,7 +35,7 @@ internal sealed class KeptPeers : IAsyncDisposable
     /// <exception cref="GroupStartException">They can't run here.</exception>
     public static async Task<KeptPeers> StartAsync(SiloGroupOptions options, Action<SiloFacts> tell, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
-        ILogger log = loggers.CreateLogger<KeptPeers>();
+        ILogger log = loggers.CreateLogger("Coordinator.InApplication.KeptPeers");
         WitnessTable witnesses = new(options.Database, isOfItsOwnServer: true, TimeProvider.System, log);
         string? folder = options.Witness.Folder;
         // As where instances call each other: a peer that finds a database that has lost something begins anew by itself.

@@ -32,7 +32,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
         {
             if (!TryOpen(answers, out id))
             {
-                yield return SiloLink.NotReached(silo);
+                yield return NotReached(silo);
                 yield break;
             }
             if (!outbox.TryForward(new LinkFrame { CorrelationId = id, Request = request }))
@@ -88,6 +88,9 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
             answers.Writer.TryComplete();
         }
     }
+
+    public static ForwardedAnswer NotReached(string silo) =>
+        ForwardedAnswers.Failed(ErrorCode.NoQuorum, $"Silo {silo} is not reached; nothing was done.");
 
     /// <returns>False: the link is lost.</returns>
     private bool TryOpen(Channel<ForwardedAnswer> answers, out long id)

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Logging;
-
 namespace Coordinator.InApplication;
 
 /// <summary>Every message of an instance. Invariant: an event id keeps its meaning; 4500 to 4549 are theirs.</summary>

@@ -4,12 +4,9 @@ using System.Text;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation;
-using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
-using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace Coordinator.InApplication;
@@ -38,6 +35,10 @@ internal sealed class InstanceRun(
     private bool _hasChosen;
     private volatile bool _hasWarned;
 
+    public static bool IsAddressUnavailable(Exception e) => e is StartupException { ExitCode: ExitCode.AddressUnavailable };
+
+    public static bool IsStorageRejected(Exception e) => e is StartupException { ExitCode: ExitCode.GroupNotStarted };
+
     /// <summary>Ends when the instances talk to each other in another way from now on.</summary>
     /// <exception cref="Exception">It could not start, or could not go on.</exception>
     public async Task RunAsync()
@@ -48,17 +49,18 @@ internal sealed class InstanceRun(
         await using InstanceKeys keys = await OpenKeysAsync(database);
         await using NpgsqlDataSource tables = OrleansTables.Source(database.ConnectionString, database.DataSource);
         using QuietLoggers quiet = new(loggers, tellsOfTrust: !isForDevelopment);
+        ServerOptions silo = ServerOptionsFor(folder, shared);
         Task direct = Task.CompletedTask;
         try
         {
             Keeper? keeper = await FindKeeperAsync(tables);
             if (keeper is null)
             {
-                direct = await RunDirectlyAsync(database, keys, tables, folder, shared, quiet);
+                direct = await RunDirectlyAsync(database, keys, tables, silo, quiet);
                 keeper = await FindKeeperAsync(tables);
             }
             if (keeper is not null)
-                await RunThroughDatabaseAsync(database, Read(database, IPAddress.Loopback, folder, shared), quiet);
+                await RunThroughDatabaseAsync(database, silo, quiet);
         }
         finally
         {
@@ -94,7 +96,7 @@ internal sealed class InstanceRun(
         return await Keeper.ReadAsync(connection, stopping);
     }
 
-    private async Task RunThroughDatabaseAsync(InstanceDatabase database, CoordinatorOptions silo, ILoggerFactory quiet)
+    private async Task RunThroughDatabaseAsync(InstanceDatabase database, ServerOptions silo, ILoggerFactory quiet)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         await using DatabaseHost host = new(database, silo, _log, quiet);
@@ -104,23 +106,21 @@ internal sealed class InstanceRun(
 
     /// <returns>When all go through the database: the end of what ran here, which nobody has to wait for to go on.</returns>
     private async Task<Task> RunDirectlyAsync(
-        InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, DataFolder folder, string shared, ILoggerFactory quiet)
+        InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet)
     {
         IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
         if (options.Port != 0 && !ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
             throw new InvalidOperationException($"Port {options.Port} is taken on this machine: another instance needs another one.");
-        CoordinatorOptions read = Read(database, address, folder, shared);
-        CoordinatorOptions silo = read with
+        OrleansHostOptions orleans = new()
         {
-            Orleans = read.Orleans! with
-            {
-                DataSource = database.DataSource,
-                RenewsStorage = true,
-                Secure = keys.Use,
-                FirstPort = FirstPort,
-                HasGateway = false,
-                ListensEverywhere = options.Address is not null,
-            },
+            Address = address,
+            SiloPort = options.Port,
+            DataSource = database.DataSource,
+            RenewsStorage = true,
+            Secure = keys.Use,
+            FirstPort = FirstPort,
+            HasGateway = false,
+            ListensEverywhere = options.Address is not null,
         };
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         using CancellationTokenSource changed = new();
@@ -129,7 +129,7 @@ internal sealed class InstanceRun(
         try
         {
             host = await OrleansHost.StartAsync(
-                database.ConnectionString, silo, certificate: null, url: null, restore: null, _ => { }, quiet, ending.Token);
+                database.ConnectionString, silo, orleans, url: null, restore: null, _ => { }, quiet, ending.Token);
             InstanceLog.TakesPart(_log, address.ToString());
             await serve(new RunningHost(host, host.Founded, ending.Token), ending);
         }
@@ -202,26 +202,15 @@ internal sealed class InstanceRun(
     /// <summary>Npgsql also tells of a connection that broke between two commands as if the program had closed it.</summary>
     private static bool IsPassing(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
 
-    private CoordinatorOptions Read(InstanceDatabase database, IPAddress address, DataFolder folder, string shared)
+    private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()
     {
-        Dictionary<string, string?> settings = new()
-        {
-            ["ConnectionStrings:Coordinator"] = database.ConnectionString,
-            ["Coordinator:DataFolder"] = folder.Path,
-            ["Coordinator:Join"] = shared,
-            ["Coordinator:Orleans:Endpoint"] = options.Port == 0 ? address.ToString() : new IPEndPoint(address, options.Port).ToString(),
-            // More of them in one database would write everything as many times, and survive nothing that one doesn't.
-            ["Coordinator:Peers"] = "1",
-            ["Coordinator:TrustStorage"] = options.TrustStorage || isForDevelopment ? "true" : "false",
-        };
-        return OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(settings).Build()) with
-        {
-            // The silo reports its key. An instance without the key then rejects secrets instead of storing plaintext.
-            SecretKeys = interfaces.SecretKeys,
-            SecretPrefixes = interfaces.SecretPrefixes,
-            CheckedPrefixes = interfaces.CheckedPrefixes,
-        };
-    }
+        DataFolder = folder.Path,
+        Witness = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
+        // More of them in one database would write everything as many times, and survive nothing that one doesn't.
+        Peers = 1,
+        // The silo reports its key. An instance without the key then rejects secrets instead of storing plaintext.
+        Interfaces = interfaces,
+    };
 
     /// <summary>One for each database, since what is remembered in it is of that.</summary>
     private static string FolderFor(string connectionString)

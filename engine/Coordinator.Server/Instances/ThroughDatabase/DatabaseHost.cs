@@ -4,10 +4,8 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation;
-using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Links;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace Coordinator.InApplication;
@@ -40,7 +38,7 @@ internal sealed class DatabaseHost : SiloHost
 
     private readonly string _name = $"{Environment.MachineName}/{Guid.NewGuid().ToString()[..4]}";
     private readonly InstanceDatabase _database;
-    private readonly CoordinatorOptions _options;
+    private readonly ServerOptions _options;
     private readonly ILoggerFactory _loggers;
     private readonly ILogger _log;
     private readonly LinkContext _context;
@@ -65,7 +63,7 @@ internal sealed class DatabaseHost : SiloHost
 
     /// <param name="log">The application's.</param>
     /// <param name="loggers">For the peers.</param>
-    public DatabaseHost(InstanceDatabase database, CoordinatorOptions options, ILogger log, ILoggerFactory loggers)
+    public DatabaseHost(InstanceDatabase database, ServerOptions options, ILogger log, ILoggerFactory loggers)
     {
         _database = database;
         _options = options;
@@ -78,7 +76,7 @@ internal sealed class DatabaseHost : SiloHost
                 FactsReceived = FactsReceived,
                 Answer = async call => call.Reply(await AnswerAsync(call.Request, call.Abandoned)),
             },
-            loggers.CreateLogger<InstanceLink>());
+            loggers.CreateLogger("Coordinator.InApplication.InstanceLink"));
         ClusterTransport transport = new()
         {
             Send = (_, _) => { },
@@ -236,7 +234,7 @@ internal sealed class DatabaseHost : SiloHost
     {
         await StopKeepingAsync();
         InstanceLink link = new(table.Connect(keeper.Address!.Value), keeper.Name, begins: true, _context);
-        link.Tell(new SiloFacts { Silo = _name, SupportedLevel = ReplicaOptionsOf(_options).SupportedLevel });
+        link.Tell(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
         // What the keeper tells at once counts only from whom this instance asks.
         _link = link;
         Reach(keeper.Name);
@@ -363,8 +361,8 @@ internal sealed class DatabaseHost : SiloHost
         SiloId = _name,
         Groups = _options.Groups,
         Peers = _options.Peers,
-        Replica = ReplicaOptionsOf(_options),
-        Witness = WitnessOptionsOf(_options),
+        Replica = _options.Replica,
+        Witness = _options.Witness,
         OtherLevels = () => [.. _askers.Values.Select(asker => asker.Level).OfType<SiloLevel>()],
     };
 

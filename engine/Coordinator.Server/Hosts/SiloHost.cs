@@ -3,9 +3,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation;
-using Coordinator.Replica;
 using Coordinator.Replica.State;
-using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Wire;
 using Npgsql;
@@ -92,8 +90,8 @@ internal abstract class SiloHost : IAsyncDisposable
     /// <summary>Ends only when the silo cannot go on, with the <see cref="StartupException"/> that says why.</summary>
     public virtual Task Failed { get; } = new TaskCompletionSource().Task;
 
-    /// <summary>Takes the secrets between silos, and the keys for secret values, as they are in the options now.</summary>
-    public virtual void RenewSecrets(CoordinatorOptions options)
+    /// <summary>Replaces the keys that encrypt secret values.</summary>
+    public virtual void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
     }
 
@@ -120,23 +118,6 @@ internal abstract class SiloHost : IAsyncDisposable
             pipeline.MapCoordinatorWire(Gateways, welcome);
         pipeline.MapCoordinatorHttp(Gateways);
     }
-
-    protected static ReplicaOptions ReplicaOptionsOf(CoordinatorOptions options) => new()
-    {
-        // The heartbeat is the tick: the election time-out is a whole number of them.
-        TickUs = (long)options.HeartbeatInterval.TotalMicroseconds,
-        ElectionTicks = (int)Math.Ceiling(options.ElectionTimeout / options.HeartbeatInterval),
-        HeartbeatTicks = 1,
-        CheckEntries = options.StateCheckEntries,
-        // All peers are in this process, or the silos hear of each other when a leader is gone.
-        QuiesceElections = 2,
-    };
-
-    protected static WitnessOptions WitnessOptionsOf(CoordinatorOptions options) => new()
-    {
-        Folder = options.WitnessFolder,
-        TrustStorage = options.TrustStorage,
-    };
 
     /// <summary>What to tell the person who started the silo; null: the exception is a fault of the program.</summary>
     internal static StartupException? ToStartupException(Exception e, string connectionString)

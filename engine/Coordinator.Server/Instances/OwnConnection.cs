@@ -5,7 +5,6 @@ using Coordinator.Silo.Access;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
 using Coordinator.Silo.Wire;
-using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
 

@@ -6,7 +6,6 @@ using Coordinator.Grains.Backup;
 using Coordinator.Grains.Orleans;
 using Coordinator.Installation;
 using Coordinator.Silo.Access;
-using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -27,15 +26,14 @@ namespace Coordinator.Silo.Hosts;
 internal sealed class OrleansHost : SiloHost
 {
     private readonly IHost _host;
-    private readonly OrleansOptions _options;
+    private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
-    private InstanceKeys? _keys;
     private volatile bool _hasStarted;
     private volatile bool _isStopping;
 
-    private OrleansHost(IHost host, OrleansOptions options)
+    private OrleansHost(IHost host, OrleansHostOptions options)
     {
         _host = host;
         _options = options;
@@ -59,66 +57,50 @@ internal sealed class OrleansHost : SiloHost
 
     public override Task Failed { get; }
 
-    public override void RenewSecrets(CoordinatorOptions options)
+    /// <summary>The automatic keys that this host disposes after its silo has stopped, or null if it owns none.</summary>
+    public InstanceKeys? Keys { get; set; }
+
+    public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
-        _groups.SecretKey = SecretKey.IdOfFirst(options.SecretKeys);
-        _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = options.SecretKeys;
+        _groups.SecretKey = SecretKey.IdOfFirst(keys);
+        _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
     }
 
-    /// <param name="certificate">What other silos and Orleans clients are shown, where the options want TLS.</param>
+    /// <summary>Creates Orleans' tables if they are missing. The caller disposes the data source.</summary>
+    public static async Task<NpgsqlDataSource> OpenTablesAsync(string connectionString, ILogger log, CancellationToken cancellationToken)
+    {
+        NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        try
+        {
+            await OrleansTables.InstallAsync(tables, cancellationToken, log);
+            return tables;
+        }
+        catch
+        {
+            await tables.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <param name="orleans">Must have an <see cref="OrleansHostOptions.Address"/>.</param>
     /// <param name="url">Where clients reach this silo; null: that is not told.</param>
     /// <param name="restore">What a new cluster is made of; null: of nothing.</param>
     /// <param name="serve">Called now, and again when there is more for <see cref="SiloHost.Configure"/> to put in.</param>
     /// <exception cref="StartupException">The database or the silo's address cannot be used.</exception>
     public static async Task<OrleansHost> StartAsync(
-        string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore,
+        string connectionString, ServerOptions options, OrleansHostOptions orleans, Uri? url, ClusterRestore? restore,
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
-        CoordinatorOptions secured;
-        InstanceKeys? keys;
-        try
-        {
-            // The silo needs its tables before it looks for the others; and a database that cannot be used is found out here.
-            await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, options.Orleans!.DataSource);
-            await OrleansTables.InstallAsync(tables, cancellationToken, loggers.CreateLogger("Coordinator"));
-            (secured, keys) = await AutomaticKeys.SecureAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
-        }
-        catch (Exception e) when (ToStartupException(e, connectionString) is { } explained)
-        {
-            throw explained;
-        }
-        try
-        {
-            OrleansHost host = await StartSiloAsync(connectionString, secured, certificate, url, restore, loggers, cancellationToken);
-            (host._keys, keys) = (keys, null);
-            serve(host);
-            host._following = host.FollowFoundingAsync(serve, connectionString);
-            return host;
-        }
-        finally
-        {
-            if (keys is not null)
-                await keys.DisposeAsync();
-        }
-    }
-
-    private static async Task<OrleansHost> StartSiloAsync(
-        string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore, ILoggerFactory loggers,
-        CancellationToken cancellationToken)
-    {
-        OrleansOptions orleans = options.Orleans!;
-        IPAddress address = orleans.Address ?? AdvertisedAddress.Of(options.Listen.Address);
+        IPAddress address = orleans.Address!;
         SiloPorts ports = await SiloPorts.ChooseAsync(
             options.DataFolder, orleans.ListensEverywhere ? ListenAddress.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort, cancellationToken,
             orleans.FirstPort);
         while (true)
         {
-            OrleansHost host = new(
-                Build(connectionString, options, certificate, address, ports, url, restore, loggers), orleans);
+            OrleansHost host = new(Build(connectionString, options, orleans, address, ports, url, restore, loggers), orleans);
             try
             {
                 await host.JoinAsync(cancellationToken);
-                return host;
             }
             catch (Exception e)
             {
@@ -132,6 +114,9 @@ internal sealed class OrleansHost : SiloHost
                 ports.EndTurn();
                 throw NotStarted(e, connectionString, $"{address}:{ports.Silo}, gateway port {ports.Gateway}");
             }
+            serve(host);
+            host._following = host.FollowFoundingAsync(serve, connectionString);
+            return host;
         }
     }
 
@@ -139,11 +124,11 @@ internal sealed class OrleansHost : SiloHost
     /// While PostgreSQL starts, this process has nothing to do: it makes a host that is never started, so that the code is
     /// compiled by the time that the real one is made.
     /// </summary>
-    public static async Task WarmUpAsync(CoordinatorOptions options)
+    public static async Task WarmUpAsync(ServerOptions options, OrleansHostOptions orleans)
     {
         SiloPorts none = SiloPorts.None(options.DataFolder);
         IHost host = Build(
-            "Host=never-connected", options, null, IPAddress.Loopback, none, new Uri("http://localhost"), null, NullLoggerFactory.Instance);
+            "Host=never-connected", options, orleans, IPAddress.Loopback, none, new Uri("http://localhost"), null, NullLoggerFactory.Instance);
         await using var disposed = (IAsyncDisposable)host;
         host.Services.GetRequiredService<global::Orleans.Runtime.Silo>();
     }
@@ -166,8 +151,8 @@ internal sealed class OrleansHost : SiloHost
                 await host.DisposeAsync();
             else
                 _host.Dispose();
-            if (_keys is not null)
-                await _keys.DisposeAsync();
+            if (Keys is not null)
+                await Keys.DisposeAsync();
         }
     }
 
@@ -206,20 +191,19 @@ internal sealed class OrleansHost : SiloHost
     };
 
     private static IHost Build(
-        string connectionString, CoordinatorOptions options, ServerCertificate? certificate, IPAddress address, SiloPorts ports, Uri? url,
+        string connectionString, ServerOptions options, OrleansHostOptions orleans, IPAddress address, SiloPorts ports, Uri? url,
         ClusterRestore? restore, ILoggerFactory loggers)
     {
-        OrleansOptions orleans = options.Orleans!;
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddSingleton(loggers);
         // The signals are the process's own affair: see StopSignals.
-        builder.Services.AddSingleton<IHostLifetime, WebServer.NoLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         // For the clients that come through the Orleans cluster.
         builder.Services.Configure<HttpInterfaceOptions>(clients =>
         {
-            clients.SecretKeys = options.SecretKeys;
-            clients.SecretPrefixes = options.SecretPrefixes;
-            clients.CheckedPrefixes = options.CheckedPrefixes;
+            clients.SecretKeys = options.Interfaces.SecretKeys;
+            clients.SecretPrefixes = options.Interfaces.SecretPrefixes;
+            clients.CheckedPrefixes = options.Interfaces.CheckedPrefixes;
         });
         builder.Services.AddSingleton<OrleansFatalErrorHandler>();
         builder.Services.AddSingleton<IFatalErrorHandler>(services => services.GetRequiredService<OrleansFatalErrorHandler>());
@@ -253,10 +237,9 @@ internal sealed class OrleansHost : SiloHost
             }));
             if (orleans.Zone is { } zone)
                 silo.UseSiloMetadata(new Dictionary<string, string> { [PeerDirectory.ZoneKey] = zone });
-            if (orleans is { Tls: not OrleansTlsMode.None, CertificateAuthority: { } authority } && certificate is not null)
-                silo.Configure<SiloConnectionOptions>(connections => OrleansTls.Use(connections, orleans.Tls, certificate, authority, orleans.CertificateNames));
             if (orleans.Secure is { } secure)
                 silo.Configure(secure);
+            silo.Services.PostConfigure<GrainTypeOptions>(GrainTypes.RemoveForeign);
             silo.UseCoordinatorMembership();
             silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
             silo.Services.AddSingleton(new PreviousSilo(options.DataFolder));
@@ -271,9 +254,9 @@ internal sealed class OrleansHost : SiloHost
                 ReplaceLostPeersAfter = orleans.ReplaceLostPeersAfter,
                 Groups = options.Groups,
                 Peers = options.Peers,
-                Replica = ReplicaOptionsOf(options),
-                TrustStorage = options.TrustStorage,
-                WitnessFolder = options.WitnessFolder,
+                Replica = options.Replica,
+                TrustStorage = options.Witness.TrustStorage,
+                WitnessFolder = options.Witness.Folder,
                 Restore = restore,
             });
         });

@@ -1,0 +1,45 @@
+using Npgsql;
+using Orleans.GrainDirectory;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains.Orleans;
+
+/// <summary>
+/// The grain directory of the peers. Invariant: rows have the format of Orleans' ADO.NET directory, which earlier
+/// releases in the same cluster use on the same table.
+/// </summary>
+internal sealed class ActivationTable(NpgsqlDataSource tables, string cluster) : IGrainDirectory
+{
+    // Whoever is first stays; whoever comes second is told who that is.
+    public Task<GrainAddress?> Register(GrainAddress address) => QueryAsync(
+        """
+        INSERT INTO activation AS a (cluster, provider, grain, silo, activation) VALUES ($1, $2, $3, $4, $5)
+        ON CONFLICT (cluster, provider, grain) DO UPDATE SET grain = a.grain RETURNING grain, silo, activation
+        """,
+        address.GrainId.ToString(), address.SiloAddress!.ToParsableString(), address.ActivationId.ToParsableString());
+
+    public Task<GrainAddress?> Lookup(GrainId grainId) => QueryAsync(
+        "SELECT grain, silo, activation FROM activation WHERE cluster = $1 AND provider = $2 AND grain = $3", grainId.ToString());
+
+    public Task Unregister(GrainAddress address) => QueryAsync(
+        "DELETE FROM activation WHERE cluster = $1 AND provider = $2 AND grain = $3 AND activation = $4",
+        address.GrainId.ToString(), address.ActivationId.ToParsableString());
+
+    public Task UnregisterSilos(List<SiloAddress> siloAddresses) => QueryAsync(
+        "DELETE FROM activation WHERE cluster = $1 AND provider = $2 AND silo = ANY (string_to_array($3, '|'))",
+        string.Join('|', siloAddresses.Select(silo => silo.ToParsableString())));
+
+    private async Task<GrainAddress?> QueryAsync(string sql, params string[] values)
+    {
+        await using NpgsqlCommand command = tables.CreateCommand(sql);
+        foreach (string value in (string[])[cluster, OrleansGroups.ProviderName, .. values])
+            command.Parameters.Add(new NpgsqlParameter { Value = value });
+        await using NpgsqlDataReader row = await command.ExecuteReaderAsync();
+        return !await row.ReadAsync() ? null : new GrainAddress
+        {
+            GrainId = GrainId.Parse(row.GetString(0)),
+            SiloAddress = SiloAddress.FromParsableString(row.GetString(1)),
+            ActivationId = ActivationId.FromParsableString(row.GetString(2)),
+        };
+    }
+}

@@ -1,0 +1,38 @@
+using Coordinator.Grains;
+using Coordinator.Replica;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Silo.Hosts;
+
+/// <summary>The options that every host applies to its peers. The defaults equal those of the server executable.</summary>
+internal sealed record ServerOptions
+{
+    /// <summary>The absolute path of the folder that this process has locked.</summary>
+    public required string DataFolder { get; init; }
+
+    public required WitnessOptions Witness { get; init; }
+
+    /// <summary>Only the options for secret and checked settings are used.</summary>
+    public required HttpInterfaceOptions Interfaces { get; init; }
+
+    public required int Peers { get; init; }
+
+    public int Groups { get; init; } = 1;
+
+    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(1);
+
+    public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
+
+    public int StateCheckEntries { get; init; } = 10_000;
+
+    public ReplicaOptions Replica => new()
+    {
+        // The heartbeat is the tick: the election time-out is a whole number of them.
+        TickUs = (long)HeartbeatInterval.TotalMicroseconds,
+        ElectionTicks = (int)Math.Ceiling(ElectionTimeout / HeartbeatInterval),
+        HeartbeatTicks = 1,
+        CheckEntries = StateCheckEntries,
+        // All peers are in this process, or the silos hear of each other when a leader is gone.
+        QuiesceElections = 2,
+    };
+}
