@@ -21,7 +21,7 @@ public sealed class ArrowsTests
             "Coordinator.Grains", ["Coordinator.Peers"],
             [
                 "Microsoft.Orleans.Clustering.AdoNet", "Microsoft.Orleans.Persistence.AdoNet", "Microsoft.Orleans.Reminders.AdoNet",
-                "Microsoft.Orleans.Sdk", "Microsoft.Orleans.Server", "Npgsql",
+                "Microsoft.Orleans.Runtime", "Microsoft.Orleans.Sdk", "Npgsql",
             ]
         },
         {
@@ -33,14 +33,17 @@ public sealed class ArrowsTests
         },
         {
             "engine/Coordinator.Server", ["Coordinator.Client", "Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Peers"],
-            ["Microsoft.Orleans.Connections.Security"]
+            [
+                "Microsoft.Extensions.DependencyModel", "Microsoft.Orleans.Connections.Security", "Newtonsoft.Json", "Polly.Extensions",
+                "System.IO.Hashing", "System.Memory.Data",
+            ]
         },
         { "integrations/Coordinator.InApplication", ["Coordinator.Configuration", "Coordinator.Hosting", "Coordinator.Server"], [] },
         {
             "Coordinator.Silo", ["Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Installation", "Coordinator.Server"],
             [
                 "Microsoft.Extensions.Hosting.Systemd", "Microsoft.Extensions.Hosting.WindowsServices",
-                "Microsoft.IdentityModel.Protocols.OpenIdConnect", "Microsoft.Orleans.Connections.Security",
+                "Microsoft.IdentityModel.Protocols.OpenIdConnect", "Microsoft.Orleans.Connections.Security", "Microsoft.Orleans.Server",
                 "OpenTelemetry.Exporter.OpenTelemetryProtocol", "OpenTelemetry.Extensions.Hosting",
             ]
         },

@@ -48,6 +48,6 @@ public sealed partial class DesignPageTests
     [GeneratedRegex(@"^    ([A-Z][A-Za-z]+/(?:[A-Z][A-Za-z]+)?)")]
     private static partial Regex PlaceLine();
 
-    [GeneratedRegex(@"`((?:Client|Contracts|Grains|Installation|Peers|Raft|Replica|Silo|Simulation)/[A-Z][A-Za-z/]+)")]
+    [GeneratedRegex(@"`((?:Client|Contracts|Grains|Installation|Peers|Raft|Replica|Server|Silo|Simulation)/[A-Z][A-Za-z/]+)")]
     private static partial Regex PlaceInText();
 }

@@ -48,7 +48,7 @@ internal sealed class OrleansHost : SiloHost
         ? new Welcome { ClusterId = _groups.Founded.Result.ToString(), SiloId = _options.SiloName }
         : null;
 
-    public IGrainFactory Grains => _host.Services.GetRequiredService<IGrainFactory>();
+    public IServiceProvider Services => _host.Services;
 
     /// <summary>The cluster's id, as soon as that is known.</summary>
     public Task<Guid> Founded => _groups.Founded;

@@ -2,6 +2,8 @@ using System.Net;
 using Coordinator.Installation;
 using Coordinator.Silo.Backups;
 using Coordinator.Silo.Hosting;
+using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
@@ -17,6 +19,15 @@ public sealed class OptionsReaderTests
         Assert.False(options.AllowInsecure);
         Assert.Equal(3, options.Peers);
         Assert.Null(options.ConnectionString);
+    }
+
+    [Fact]
+    public void The_library_has_the_same_defaults_as_the_executable()
+    {
+        ServerOptions read = Read().ToServerOptions();
+        Assert.Equal(read, new() { DataFolder = read.DataFolder, Witness = read.Witness, Interfaces = read.Interfaces, Peers = read.Peers });
+        OrleansHostOptions orleans = Read().Orleans!, defaults = new();
+        Assert.Equal((orleans.ClusterId, orleans.ServiceId, orleans.SiloName), (defaults.ClusterId, defaults.ServiceId, defaults.SiloName));
     }
 
     [Fact]

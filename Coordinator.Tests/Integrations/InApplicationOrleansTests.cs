@@ -1,0 +1,40 @@
+using Coordinator.Grains.Orleans;
+using Coordinator.InApplication;
+using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Orleans;
+using Coordinator.Tests.Orleans;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Hosting;
+using Orleans.Metadata;
+using Orleans.Runtime;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>An application that has an Orleans silo of its own.</summary>
+public sealed class InApplicationOrleansTests(PostgresServer server) : InApplicationTest(server)
+{
+    [Fact]
+    public async Task The_two_silos_do_not_share_grain_types()
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.UseOrleans(silo => silo.UseLocalhostClustering(FreePort.Find(), gatewayPort: 0));
+        IHost instance = await StartAsync(builder);
+        await PutAsync(instance, "1");
+
+        var ours = (OrleansHost)instance.Services.GetRequiredService<InstanceSilo>().Running!;
+        string[] coordinators = [.. new[] { typeof(RaftPeerGrain), typeof(GroupCatalogueGrain), typeof(ConnectionGrain) }.Select(type => type.FullName!)];
+        string[] application = GrainClassesOf(instance.Services), coordinator = GrainClassesOf(ours.Services);
+        Assert.Contains(typeof(OrderGrain).FullName, application);
+        Assert.Empty(application.Intersect(coordinators));
+        Assert.DoesNotContain(typeof(OrderGrain).FullName, coordinator);
+        Assert.Empty(coordinators.Except(coordinator));
+    }
+
+    private static string[] GrainClassesOf(IServiceProvider silo) =>
+    [
+        .. silo.GetRequiredService<IClusterManifestProvider>().LocalGrainManifest.Grains.Values
+            .Select(grain => grain.Properties[WellKnownGrainTypeProperties.FullTypeName]),
+    ];
+}
