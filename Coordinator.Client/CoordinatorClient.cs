@@ -5,25 +5,43 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client;
 
 /// <summary>
-/// A client of one Coordinator cluster: one connection, over which everything goes, and a session that it opens at the
-/// first need and keeps alive by itself; in a cluster of several groups, one of both for each group that is used. Make one
-/// for a process and share it; thread-safe. Members are virtual, and the constructors without arguments protected, so that
-/// tests can put their own in their place.
+/// A client for the locks, semaphores, leases, elections, configuration and jobs of a Coordinator cluster.
 /// </summary>
-/// <example><code>
+/// <remarks>
+/// <para>Create one client per process and share it. The client is thread-safe. It uses one connection and one session
+/// for each group that it accesses. It opens the session on first use and keeps it alive automatically.</para>
+/// <para>The members are virtual and the parameterless constructors are protected, so that tests can substitute
+/// mocks.</para>
+/// </remarks>
+/// <example>
+/// <code>
 /// await using var client = new CoordinatorClient("http://127.0.0.1:7400");
 /// await using var handle = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(30));
-/// </code></example>
+/// </code>
+/// </example>
 public class CoordinatorClient : IAsyncDisposable, IDisposable
 {
     private readonly ClientGroups? _groups;
 
+    /// <summary>
+    /// Initializes a new instance of the <see cref="CoordinatorClient"/> class with one endpoint and the default
+    /// options. The client connects on the first request.
+    /// </summary>
+    /// <param name="endpoint">The HTTP or HTTPS address of a server, such as <c>http://127.0.0.1:7400</c>.</param>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="endpoint"/> is not a valid HTTP or HTTPS address.
+    /// </exception>
     public CoordinatorClient(string endpoint) : this(new CoordinatorClientOptions { Endpoints = [endpoint] })
     {
     }
 
-    /// <summary>Connects to nothing yet: that happens at the first request.</summary>
-    /// <exception cref="ArgumentException">An option is out of its range.</exception>
+    /// <summary>
+    /// Initializes a new instance of the <see cref="CoordinatorClient"/> class with the specified options. The client
+    /// connects on the first request.
+    /// </summary>
+    /// <param name="options">The options, which are validated and copied.</param>
+    /// <exception cref="ArgumentNullException"><paramref name="options"/> is <see langword="null"/>.</exception>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
     public CoordinatorClient(CoordinatorClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -39,6 +57,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
         Cluster = new CoordinatorCluster(_groups);
     }
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorClient"/> class for mocking.</summary>
     protected CoordinatorClient()
     {
         Locks = null!;
@@ -52,43 +71,61 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
         Cluster = null!;
     }
 
+    /// <summary>Gets the operations for exclusive locks.</summary>
     public virtual CoordinatorLocks Locks { get; }
 
+    /// <summary>
+    /// Gets the operations for reader-writer locks, which share their names with <see cref="Locks"/>.
+    /// </summary>
     public virtual CoordinatorReaderWriterLocks ReaderWriterLocks { get; }
 
+    /// <summary>Gets the operations for semaphores.</summary>
     public virtual CoordinatorSemaphores Semaphores { get; }
 
+    /// <summary>
+    /// Gets the operations for leases, which are held for a time to live and do not depend on a session.
+    /// </summary>
     public virtual CoordinatorLeases Leases { get; }
 
+    /// <summary>Gets the operations for leader elections.</summary>
     public virtual CoordinatorElections Elections { get; }
 
+    /// <summary>Gets the operations for creating and inspecting sessions.</summary>
     public virtual CoordinatorSessions Sessions { get; }
 
+    /// <summary>Gets the operations for reading, writing and watching configuration.</summary>
     public virtual CoordinatorConfiguration Configuration { get; }
 
-    /// <summary>Scheduled jobs of an application, of which one instance starts each run.</summary>
+    /// <summary>
+    /// Gets the operations for scheduled jobs, whose runs are each started by one instance of an application.
+    /// </summary>
     public virtual CoordinatorJobs Jobs { get; }
 
-    /// <summary>The peers of the cluster's groups, and changes to them.</summary>
+    /// <summary>Gets the operations for inspecting and changing the peers of the cluster's groups.</summary>
     public virtual CoordinatorCluster Cluster { get; }
 
-    /// <summary>Null: this machine.</summary>
+    /// <summary>The test platform, or <see langword="null"/> for the real machine.</summary>
     internal IClientPlatform? Platform => _groups?.Options.Platform;
 
     /// <inheritdoc cref="CoordinatorClientOptions.IsOverGrains"/>
     internal bool IsOverGrains => _groups?.Options.IsOverGrains == true;
 
-    /// <summary>
-    /// The session that new requests use, null while there is none. After a session was lost, the next request that
-    /// needs one opens another. Null also in a cluster of several groups, where each has its own: see
-    /// <see cref="SessionIdOf"/>.
-    /// </summary>
+    /// <summary>Gets the ID of the session that new requests use.</summary>
+    /// <value>
+    /// The session ID, or <see langword="null"/> if no session is open or the cluster has several groups. With several
+    /// groups, use <see cref="SessionIdOf"/>.
+    /// </value>
+    /// <remarks>After a session is lost, the next request that needs a session opens a new one.</remarks>
     public virtual long? SessionId => _groups?.SessionIdOf(Scope.OnlyGroup);
 
-    /// <summary>
-    /// The session that new requests for <paramref name="name"/> use, null while there is none. One id in two groups is two
-    /// sessions: compare it only with what was read of names in the same namespace.
-    /// </summary>
+    /// <summary>Gets the ID of the session that new requests for a name use.</summary>
+    /// <remarks>
+    /// Session IDs are unique only within a group. Compare the result only with IDs that were read for names in the
+    /// same namespace.
+    /// </remarks>
+    /// <param name="name">A resource name or key, which determines the group.</param>
+    /// <returns>The session ID, or <see langword="null"/> if no session is open in that group.</returns>
+    /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
     public virtual long? SessionIdOf(string name)
     {
         Acquires.CheckName(name);
@@ -96,9 +133,13 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Ends the session and the leases that this client renews, and with them all that is held, and closes the connection. Takes 2 s at most when the cluster can't be
-    /// reached; then the session ends by its TTL. Open requests end with <see cref="ObjectDisposedException"/>.
+    /// Closes the client's sessions and connections, which releases all of its locks and the leases that it renews.
     /// </summary>
+    /// <remarks>
+    /// If the cluster is unreachable, the method completes within 2 seconds and the session expires after its TTL.
+    /// Pending requests fail with <see cref="ObjectDisposedException"/>.
+    /// </remarks>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
@@ -106,7 +147,8 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// <see cref="DisposeAsync"/> for who can't await it: blocks until that is done, for 5 s at most; the rest goes on by itself.
+    /// Calls <see cref="DisposeAsync"/> and blocks for at most 5 seconds until it completes. Any remaining cleanup
+    /// continues in the background.
     /// </summary>
     public virtual void Dispose()
     {

@@ -5,107 +5,166 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Client;
 
-/// <summary>What a client is told before it starts; checked, and copied, by the client's constructor.</summary>
+/// <summary>
+/// Options for a <see cref="CoordinatorClient"/>. The client's constructor validates and copies them.
+/// </summary>
 public sealed class CoordinatorClientOptions
 {
+    /// <summary>The address that the client uses if <see cref="Endpoints"/> is empty.</summary>
     public const string DefaultEndpoint = "http://127.0.0.1:7400";
 
-    /// <summary>Addresses of silos, http or https; any of them leads to the others. Tried in this order.</summary>
+    /// <summary>Gets the HTTP or HTTPS addresses of the servers, in the order in which they are tried.</summary>
+    /// <value>The default is an empty list, which uses <see cref="DefaultEndpoint"/>.</value>
+    /// <remarks>The client can reach the whole cluster through any one server.</remarks>
     public IList<string> Endpoints { get; init; } = [];
 
-    /// <summary>
-    /// How long the cluster keeps this client's locks after it last heard from it: 0.5 s to 1 day. Short: a dead
-    /// client's locks are free soon. Long: an outage of that length costs no lock.
-    /// </summary>
+    /// <summary>Gets or sets how long the cluster retains the client's locks after the last keep-alive.</summary>
+    /// <value>From 0.5 seconds to one day. The default is 10 seconds.</value>
+    /// <remarks>
+    /// A short TTL frees the locks of a failed client sooner. A long TTL lets locks survive longer outages.
+    /// </remarks>
     public TimeSpan SessionTtl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long a read or a write may take, and how long an acquire may go without reaching the cluster. The wait for a
-    /// lock is not counted: it has a limit of its own. When that is over, or for a try, the cluster has a fifth of this time for its
-    /// answer, and at least 2 s.
+    /// Gets or sets the maximum duration of a read or write, and the maximum time that an acquire can go without
+    /// reaching the cluster.
     /// </summary>
+    /// <value>A positive time of at most one day. The default is 10 seconds.</value>
+    /// <remarks>
+    /// The wait for a lock has its own limit and does not count. When that wait ends, or for a single try, the cluster
+    /// has one fifth of this timeout to respond, but at least 2 seconds.
+    /// </remarks>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Part of the TTL, and a fixed time, by which the client considers its session lost before the cluster ends it:
-    /// room for clocks that run at different speeds.
+    /// Gets or sets the fraction of the TTL by which the client considers its session lost before the cluster expires
+    /// it.
     /// </summary>
+    /// <value>At least 0 and less than 0.5. The default is 0.01.</value>
+    /// <remarks>
+    /// The margin allows for clocks that run at different speeds. <see cref="DriftMargin"/> is added to it.
+    /// </remarks>
     public double DriftMarginRatio { get; set; } = 0.01;
 
-    /// <inheritdoc cref="DriftMarginRatio"/>
+    /// <summary>
+    /// Gets or sets the fixed time by which the client considers its session lost before the cluster expires it.
+    /// </summary>
+    /// <value>From zero to a quarter of <see cref="SessionTtl"/>. The default is 20 milliseconds.</value>
+    /// <remarks>This time is added to the margin from <see cref="DriftMarginRatio"/>.</remarks>
     public TimeSpan DriftMargin { get; set; } = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>Shown by the cluster in listings of sessions: at most 1 KiB.</summary>
+    /// <summary>Gets or sets the name that identifies the client in session listings.</summary>
+    /// <value>At most 1 KiB of text. The default is the machine name and the process ID.</value>
     public string ClientName { get; set; } = $"{Environment.MachineName}/{Environment.ProcessId}";
 
     /// <summary>
-    /// What sets this instance of an application apart from others, such as "canary"; several are separated by commas. Settings can be released to
-    /// the instances with a label first.
+    /// Gets or sets comma-separated labels, such as <c>canary</c>, that distinguish this instance of an application
+    /// from others.
     /// </summary>
+    /// <value>The default is <see langword="null"/>.</value>
+    /// <remarks>A rollout of settings can target the instances with a label first.</remarks>
     public string? Labels { get; set; }
 
-    /// <summary>
-    /// The maximum number of open requests in one group, from 1 to 1,024. The same limit applies separately to acquires
-    /// that wait at the server. Further acquires wait in the client, and still get a lock that is free.
-    /// </summary>
+    /// <summary>Gets or sets the maximum number of open requests in one group.</summary>
+    /// <value>From 1 to 1,024. The default is 1,024.</value>
+    /// <remarks>
+    /// The same limit applies separately to acquires that wait at the server. Further acquires wait in the client, and
+    /// still get a lock that is free.
+    /// </remarks>
     public int OpenRequestsMax { get; set; } = 1024;
 
-    /// <summary>For acquires that don't say it themselves: see <see cref="AcquireOptions.RefusesDeadlock"/>.</summary>
+    /// <summary>
+    /// Gets or sets a value indicating whether waits that would deadlock are rejected, for acquires that do not set
+    /// <see cref="AcquireOptions.RefusesDeadlock"/>.
+    /// </summary>
+    /// <value>The default is <see langword="false"/>.</value>
     public bool RefusesDeadlocks { get; set; }
 
+    /// <summary>Gets or sets the time provider for deadlines and timers, which tests can replace.</summary>
+    /// <value>The default is the system time provider.</value>
     public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
     /// <summary>
-    /// Called before each connection: certificates, headers, proxy. With a proxy, cookies, credentials, compression or
-    /// HTTP/2 the connection needs the thread pool, and a program that blocks all of it can lose its session.
+    /// Gets or sets a callback that configures the WebSocket before each connection, for example with certificates,
+    /// headers or a proxy.
     /// </summary>
+    /// <remarks>
+    /// With a proxy, cookies, credentials, compression or HTTP/2, the connection depends on the thread pool. An
+    /// application that starves the thread pool can then lose its session.
+    /// </remarks>
     public Action<ClientWebSocketOptions>? ConfigureWebSocket { get; set; }
 
     /// <summary>
-    /// Over https: a PEM file with the authorities whose silos are trusted, in the place of the system's. Read for each
-    /// connection anew.
+    /// Gets or sets the path of a PEM file with the certificate authorities to trust for HTTPS connections.
     /// </summary>
+    /// <value>The default is <see langword="null"/>, which uses the system trust store.</value>
+    /// <remarks>
+    /// The file replaces the system trust store and is read again for each connection. This option cannot be combined
+    /// with <see cref="CertificateFingerprint"/>.
+    /// </remarks>
     public string? CertificateAuthority { get; set; }
 
     /// <summary>
-    /// Over https: the SHA-256 fingerprint of the one certificate that is trusted, whoever signed it and whatever name is in it.
+    /// Gets or sets the SHA-256 fingerprint of the only server certificate to trust for HTTPS connections.
     /// </summary>
+    /// <value>64 hexadecimal digits, optionally with separators. The default is <see langword="null"/>.</value>
+    /// <remarks>
+    /// The issuer and the host name of the certificate are not checked. This option cannot be combined with
+    /// <see cref="CertificateAuthority"/>.
+    /// </remarks>
     public string? CertificateFingerprint { get; set; }
 
-    /// <summary>
-    /// An access token, which says to the silos who this is. It is sent as it is: use it over https, or on one machine.
-    /// </summary>
+    /// <summary>Gets or sets the access token that authenticates the client.</summary>
+    /// <value>The default is <see langword="null"/>.</value>
+    /// <remarks>
+    /// The client does not encrypt the token, so use HTTPS unless the server is on the same machine. This option cannot
+    /// be combined with <see cref="TokenProvider"/>.
+    /// </remarks>
     public string? Token { get; set; }
 
     /// <summary>
-    /// Called before each connection for the access token, in the place of <see cref="Token"/>: for one that is renewed from time to
-    /// time. A connection whose token has ended is replaced, and the session goes on. A token that takes longer than a try to connect
-    /// may is for the next one; the call is cancelled when the client ends.
+    /// Gets or sets a function that supplies the access token before each connection. Use it instead of
+    /// <see cref="Token"/> for tokens that are renewed.
     /// </summary>
+    /// <remarks>
+    /// When a token expires, the client replaces the connection and the session continues. If the function takes longer
+    /// than one connection attempt, the next attempt uses its result. The call is canceled when the client is disposed.
+    /// </remarks>
     public Func<CancellationToken, Task<string>>? TokenProvider { get; set; }
 
-    /// <summary>
-    /// Makes the logger, of category "Coordinator.Client", that is told what happens to connections, sessions and what is
-    /// held; event ids 4000 to 4099. Called by the client's own loop: it has to be quick.
-    /// </summary>
+    /// <summary>Gets or sets the factory for the client's logger.</summary>
+    /// <value>The default is <see langword="null"/>, which disables logging.</value>
+    /// <remarks>
+    /// The client logs connection, session and lock events in the category <c>Coordinator.Client</c> with event IDs
+    /// 4000 to 4099. It calls the logger on its own loop, so the logger must not block.
+    /// </remarks>
     public ILoggerFactory? LoggerFactory { get; set; }
 
-    /// <summary>Opens what carries a connection in the place of the network: something that behaves as a WebSocket.</summary>
+    /// <summary>Opens a WebSocket-compatible transport that replaces the network connection.</summary>
     internal Func<Uri, CoordinatorClientOptions, CancellationToken, Task<WebSocket>>? OpenSocket { get; set; }
 
-    /// <summary>The cluster is one that this process takes part in, and <see cref="OpenSocket"/> leads to that part.</summary>
+    /// <summary>
+    /// Whether this process is a member of the cluster and <see cref="OpenSocket"/> connects to the local server.
+    /// </summary>
     internal bool IsWithinProcess { get; set; }
 
-    /// <summary><see cref="OpenSocket"/> leads over calls of grains, so nobody is reached before the application's Orleans has started.</summary>
+    /// <summary>
+    /// Whether <see cref="OpenSocket"/> uses grain calls, so that the cluster is unreachable until the application's
+    /// Orleans has started.
+    /// </summary>
     internal bool IsOverGrains { get; set; }
 
-    /// <summary>What the client runs on in the place of this machine, with its <see cref="TimeProvider"/>: a test's.</summary>
+    /// <summary>
+    /// The test platform that replaces the real machine, together with its <see cref="TimeProvider"/>.
+    /// </summary>
     internal IClientPlatform? Platform { get; set; }
 
-    /// <summary>Starts the client's threads in the place of the runtime: a test's.</summary>
+    /// <summary>A test hook that replaces how the client's threads are started.</summary>
     internal Action<Thread>? StartThread { get; set; }
 
-    /// <summary>The client is one session: see <see cref="CoordinatorSession"/>.</summary>
+    /// <summary>
+    /// Whether the client represents a single explicit session. See <see cref="CoordinatorSession"/>.
+    /// </summary>
     internal bool IsSingleSession { get; init; }
 
     internal CoordinatorClientOptions Validated()
@@ -114,19 +173,19 @@ public sealed class CoordinatorClientOptions
         foreach (string endpoint in endpoints)
         {
             if (!ClientEndpoint.IsValid(endpoint))
-                throw new ArgumentException($"{nameof(Endpoints)}: \"{endpoint}\" is not an http or https address, such as {DefaultEndpoint}.");
+                throw new ArgumentException($"{nameof(Endpoints)}: \"{endpoint}\" is not a valid http or https address. Use an address such as {DefaultEndpoint}.");
         }
         Require(SessionTtl >= Limits.TtlMin && SessionTtl <= Limits.TtlMax, nameof(SessionTtl), SessionTtl,
             $"from {Limits.TtlMin} to {Limits.TtlMax}");
         Require(RequestTimeout > TimeSpan.Zero && RequestTimeout <= Limits.WaitMax, nameof(RequestTimeout),
-            RequestTimeout, $"over 0 and at most {Limits.WaitMax}");
-        Require(DriftMarginRatio is >= 0 and < 0.5, nameof(DriftMarginRatio), DriftMarginRatio, "from 0 to under 0.5");
+            RequestTimeout, $"greater than 0 and at most {Limits.WaitMax}");
+        Require(DriftMarginRatio is >= 0 and < 0.5, nameof(DriftMarginRatio), DriftMarginRatio, "at least 0 and less than 0.5");
         Require(DriftMargin >= TimeSpan.Zero && DriftMargin <= SessionTtl / 4, nameof(DriftMargin), DriftMargin,
-            "from 0 to a quarter of the TTL");
+            "from 0 to a quarter of SessionTtl");
         Require(OpenRequestsMax is >= 1 and <= 1024, nameof(OpenRequestsMax), OpenRequestsMax, "from 1 to 1024");
         CheckTrust();
         if (Token is not null && TokenProvider is not null)
-            throw new ArgumentException($"{nameof(Token)} and {nameof(TokenProvider)} exclude each other.");
+            throw new ArgumentException($"{nameof(Token)} and {nameof(TokenProvider)} cannot both be set.");
         if (Token is not null && AccessToken.Problem(Token) is { } tokenProblem)
             throw new ArgumentException($"{nameof(Token)}: {tokenProblem}");
         ArgumentNullException.ThrowIfNull(TimeProvider);
@@ -140,11 +199,11 @@ public sealed class CoordinatorClientOptions
     private void CheckTrust()
     {
         if (CertificateAuthority is not null && CertificateFingerprint is not null)
-            throw new ArgumentException($"{nameof(CertificateAuthority)} and {nameof(CertificateFingerprint)} exclude each other.");
+            throw new ArgumentException($"{nameof(CertificateAuthority)} and {nameof(CertificateFingerprint)} cannot both be set.");
         if (CertificateFingerprint is { } fingerprint && SiloTrust.ParseFingerprint(fingerprint) is null)
         {
             throw new ArgumentException(
-                $"{nameof(CertificateFingerprint)} \"{fingerprint}\" is no SHA-256 fingerprint: it has 64 hexadecimal digits.");
+                $"{nameof(CertificateFingerprint)} \"{fingerprint}\" is not a valid SHA-256 fingerprint. It must have 64 hexadecimal digits.");
         }
         try
         {
@@ -157,12 +216,12 @@ public sealed class CoordinatorClientOptions
         }
     }
 
-    /// <summary>The same for a session of its own.</summary>
+    /// <summary>Creates a copy of these options for an explicit session.</summary>
     internal CoordinatorClientOptions ForSession(TimeSpan? ttl, string? metadata)
     {
         TimeSpan sessionTtl = ttl ?? SessionTtl;
         CoordinatorClientOptions options = Copy([.. Endpoints], sessionTtl, metadata ?? ClientName, isSingleSession: true);
-        // The margin was chosen for another time to live.
+        // The margin was chosen for the client's TTL and can be too large for this one.
         if (options.DriftMargin > sessionTtl / 4)
             options.DriftMargin = sessionTtl / 4;
         return options.Validated();
@@ -198,6 +257,6 @@ public sealed class CoordinatorClientOptions
     private static void Require(bool holds, string option, object value, string range)
     {
         if (!holds)
-            throw new ArgumentOutOfRangeException(option, value, $"{option} has to be {range}.");
+            throw new ArgumentOutOfRangeException(option, value, $"{option} must be {range}.");
     }
 }

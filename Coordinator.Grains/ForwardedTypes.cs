@@ -4,7 +4,8 @@ using Coordinator.Grains.Backup;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
 
-// Programs compiled when these types were in this assembly find them here.
+// These types moved out of this assembly. Forwarding keeps applications that were compiled against the old location
+// working.
 [assembly: TypeForwardedTo(typeof(ClusterRestore))]
 [assembly: TypeForwardedTo(typeof(SavedGroup))]
 [assembly: TypeForwardedTo(typeof(SnapshotFile))]

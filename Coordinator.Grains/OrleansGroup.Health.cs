@@ -4,14 +4,18 @@ using Coordinator.Raft;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>How many faults acknowledged writes survive. Every silo reaches every database, so each can tell.</summary>
+/// <summary>
+/// Reports the group's durability and database health. Every silo can do so, because it can reach every database.
+/// </summary>
 internal sealed partial class OrleansGroup
 {
     private static readonly TimeSpan PeersPatience = TimeSpan.FromSeconds(20);
 
     private readonly long _startedAt = TimeProvider.System.GetTimestamp();
 
-    /// <summary>Null: no peer that is heard of knows the members.</summary>
+    /// <summary>
+    /// Returns the group's durability, or <see langword="null"/> if no reporting peer knows the members.
+    /// </summary>
     public Durability? GetDurability()
     {
         GroupView view = Hosted.View();
@@ -26,21 +30,25 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Peers go where there are silos: those of one that was stopped are soon elsewhere. For one that isn't, such as one whose database is
-    /// away, the silo does not wait long, since it serves without.
+    /// Returns whether the silo is still waiting for the group's peers after startup. The peers of a stopped silo soon
+    /// move to other silos. The wait is limited, because the silo can serve without a peer that cannot start, for
+    /// example because its database is unavailable.
     /// </summary>
     public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersPatience;
 
     public DatabaseHealth GetDatabaseHealth() => _silo.Health();
 
     private string Witnesses => _silo.Locations.IsShared
-        ? (_silo.Witness.IsKept ? "the file beside the silo and the clients" : "the clients")
-        : "the grain directory's database, if that is on another one, and the clients";
+        ? (_silo.Witness.IsKept ? "the durability marker file and the clients" : "the clients")
+        : "the grain directory's database (if it is on another server) and the clients";
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>
         [.. view.Members.Where(isWanted).Select(member => new PeerId(member.PeerId))];
 
-    /// <summary>Null: it does not run, or its database is not reached.</summary>
+    /// <summary>
+    /// Returns the PostgreSQL server that stores a voter, or <see langword="null"/> if the voter is not running or its
+    /// database is unreachable.
+    /// </summary>
     private string? ServerOf(GroupView view, PeerId voter) =>
         view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is { } member
         && view.FactOf(member) is { } fact && PeerStatusReport.Runs(fact)

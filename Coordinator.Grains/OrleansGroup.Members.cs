@@ -7,17 +7,20 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The <see cref="IPeerHost"/> of the Orleans host, where a location is a database. The leader's silo makes and deletes
-/// peers in any of them by itself, since it reaches all.
+/// Implements <see cref="IPeerHost"/> for the Orleans host, where a location is a database. The leader's silo can reach
+/// every database, so it creates and deletes peers directly.
 /// </summary>
 internal sealed partial class OrleansGroup : IPeerHost
 {
-    /// <summary>How long an answer of a database, whether it has a peer, is reused.</summary>
+    /// <summary>How long the result of checking whether a database contains a peer is cached.</summary>
     private static readonly TimeSpan Believed = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<PeerId, (long At, bool IsGone)> _gone = [];
 
-    /// <summary>Peers that are known to have left. During a change of leader no silo could report it.</summary>
+    /// <summary>
+    /// The peers that are known to have left. They are cached because no silo can report departures during a leader
+    /// change.
+    /// </summary>
     private readonly ConcurrentDictionary<PeerId, bool> _left = [];
 
     public Guid ClusterId => _silo.ClusterId;
@@ -35,7 +38,7 @@ internal sealed partial class OrleansGroup : IPeerHost
     public IReadOnlyList<SiloSecretKey> GetSecretKeys() => _silo.Names.SecretKeys();
 
     /// <summary>Records where a peer is stored.</summary>
-    /// <param name="isListed">The membership says so.</param>
+    /// <param name="isListed">Whether the location comes from the membership.</param>
     public void Learn(PeerId peer, string location, bool isListed = false)
     {
         string before = LocationOf(peer);
@@ -45,7 +48,7 @@ internal sealed partial class OrleansGroup : IPeerHost
         Publish(before);
     }
 
-    /// <summary>Whether the peer has left the group, whatever is stored under its id.</summary>
+    /// <summary>Returns whether the peer has left the group, regardless of what is stored under its ID.</summary>
     public bool HasLeft(PeerId peer) => HasLeft(peer, Hosted.View());
 
     public string LocationOf(PeerId peer) => _silo.Locations.Find(new(Group, peer)) ?? "";
@@ -59,21 +62,21 @@ internal sealed partial class OrleansGroup : IPeerHost
     public ClusterAnswer? WhyUnusable(string location)
     {
         if (location.Length == 0)
-            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Say in \"silo\" in which database the peer is to be.");
+            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
         if (!_silo.Locations.IsShared && !_silo.Locations.Databases.Contains(location))
         {
             return PeerAdministrator.Refused(
-                ErrorCode.SiloNotFound, $"There is no database {location} in Coordinator:Orleans:Databases of silo {_silo.Owner}, which leads.");
+                ErrorCode.SiloNotFound, $"Database {location} is not listed in Coordinator:Orleans:Databases on the leader's silo {_silo.Owner}.");
         }
         return _silo.DatabaseAt(location) is null
-            ? PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Database {location} is not reached, or has not been looked into.")
+            ? PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
             : null;
     }
 
     public async Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         if (_silo.DatabaseAt(location) is not { } database)
-            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Database {location} is not reached.");
+            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
         var maker = new PeerMaker(new DatabaseStorageLocation(this, _silo, location, database), _log);
         PeerMade made = await MakeInTimeAsync(maker, id, purpose, cancellationToken);
         if (_silo.Locations.IsShared && made.PeerId != 0)
@@ -81,7 +84,10 @@ internal sealed partial class OrleansGroup : IPeerHost
         return made;
     }
 
-    /// <summary>The silos' own database is waited for without end, and meanwhile there is no other change of peers.</summary>
+    /// <summary>
+    /// Creates a peer with a timeout. Otherwise, an unavailable grain directory database would block this and all other
+    /// membership changes indefinitely.
+    /// </summary>
     private async Task<PeerMade> MakeInTimeAsync(PeerMaker maker, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(LeaderTimeout * 2, Time);
@@ -93,7 +99,7 @@ internal sealed partial class OrleansGroup : IPeerHost
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return PeerMaker.Refused(
-                ErrorCode.OutcomeUnknown, "A database, perhaps the silos' own, does not answer: the peer may or may not be made. It is safe to repeat.");
+                ErrorCode.OutcomeUnknown, "A database, possibly that of the grain directory, is not responding. The peer may or may not have been created. It is safe to retry.");
         }
     }
 
@@ -115,15 +121,17 @@ internal sealed partial class OrleansGroup : IPeerHost
         }
     }
 
-    /// <summary>Only the leader's silo looks into the databases for what nobody runs.</summary>
+    /// <summary>
+    /// Describes a member that no silo reports. Only the leader's silo checks the databases for such members.
+    /// </summary>
     public AbsentPeer DescribeAbsent(MemberFact member)
     {
         string database = TitleOf(member.Silo);
         return _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone
             ? AbsentPeer.Lost(_silo.Locations.IsShared
-                ? $"{database} has lost it; another one takes its place."
-                : $"{database} does not have it any more: replace it.")
-            : AbsentPeer.Unknown(_silo.DatabaseAt(member.Silo) is null ? $"{database} is unreachable or damaged." : "No silo runs it now.");
+                ? $"{database} no longer contains the peer. The peer is being replaced."
+                : $"{database} no longer contains the peer. Replace the peer.")
+            : AbsentPeer.Unknown(_silo.DatabaseAt(member.Silo) is null ? $"{database} is unreachable or corrupt." : "No silo is currently running the peer.");
     }
 
     public async Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)
@@ -136,7 +144,7 @@ internal sealed partial class OrleansGroup : IPeerHost
         await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, _silo.Witness, _log, cancellationToken);
     }
 
-    /// <summary>Takes over what the membership says of the peers and their locations.</summary>
+    /// <summary>Updates the known peers and their locations from the membership.</summary>
     public void BeforeReconciling(GroupView view)
     {
         foreach (MemberFact member in view.Members)
@@ -145,7 +153,7 @@ internal sealed partial class OrleansGroup : IPeerHost
         {
             if (FindHosted(left) is not { } hosted)
                 Forget(left);
-            // A peer that still runs is stopped by the reconciler, after its rows are deleted.
+            // The reconciler stops a peer that is still running, after deleting its rows.
             else if (hosted.Loop is null)
                 _ = Task.Run(() => hosted.LeaveAsync(PeerLoop.HasLeft));
         }
@@ -164,7 +172,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             _others.Forget(location);
             _others.List(Members());
         }
-        // Another peer may be stored there.
+        // Another peer may be stored at the same location.
         Publish(location);
     }
 

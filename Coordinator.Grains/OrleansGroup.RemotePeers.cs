@@ -6,10 +6,13 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Keeps what is known of the peers in other silos, and forwards requests to them.</summary>
+/// <summary>Tracks the peers on other silos and forwards requests to them.</summary>
 internal sealed partial class OrleansGroup
 {
-    /// <summary>A new leader is reported within one or two rounds of questions.</summary>
+    /// <summary>
+    /// How long a leader can go unreported before its quiesced followers forget it. A new leader is reported within one
+    /// or two polling rounds.
+    /// </summary>
     private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(1);
 
     private readonly Lock _publishing = new();
@@ -18,23 +21,24 @@ internal sealed partial class OrleansGroup
     private long _unheardSince;
     private int _toldLevel;
 
-    /// <summary>Whether all peers of the group run, and one of them leads.</summary>
+    /// <summary>Whether all peers of the group are running and one of them is the leader.</summary>
     public bool AllRun => Hosted.View().IsCalm;
 
     /// <summary>
-    /// The group's feature level; 0: nobody has told it yet. It never falls, so what was told counts while nobody answers. Otherwise
-    /// an earlier program would get peers just then.
+    /// The group's feature level, or 0 if no peer has reported it yet. The level never decreases, so the last reported
+    /// value is kept while no peer responds. Otherwise, peers could be placed on a silo with an older version during
+    /// that time.
     /// </summary>
     public int FeatureLevel => Math.Max(Volatile.Read(ref _toldLevel), Hosted.View().FeatureLevel);
 
-    /// <summary>Whether another silo reports that it runs the peer.</summary>
+    /// <summary>Returns whether another silo reports that it runs the peer.</summary>
     public bool RunsElsewhere(PeerId peer)
     {
         lock (_publishing)
             return _remotePeers.ContainsKey(peer);
     }
 
-    /// <summary>The silo that the peer is active on; null: not known.</summary>
+    /// <summary>Returns the silo on which the peer is active, or <see langword="null"/> if it is unknown.</summary>
     public SiloAddress? FindSilo(PeerId peer)
     {
         if (_hostedPeers.ContainsKey(peer))
@@ -43,8 +47,8 @@ internal sealed partial class OrleansGroup
             return _remotePeers.GetValueOrDefault(peer)?.Silo;
     }
 
-    /// <summary>Takes in the latest report of a peer on another silo. Does not block.</summary>
-    /// <param name="told">Null: no silo that is reached reports it.</param>
+    /// <summary>Records the latest report of a peer on another silo. Does not block.</summary>
+    /// <param name="told">The report, or <see langword="null"/> if no reachable silo reports the peer.</param>
     public void UpdateRemotePeer(PeerId peer, RemotePeer? told)
     {
         lock (_publishing)
@@ -64,7 +68,8 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// If the leader is alive after all, the followers that forget it campaign in vain and find it again.
+    /// Handles a peer that is no longer reported. If it was the leader and is still alive, its followers campaign
+    /// unsuccessfully and then find it again.
     /// </summary>
     private void Lost(PeerId peer)
     {
@@ -76,7 +81,7 @@ internal sealed partial class OrleansGroup
         }
     }
 
-    /// <summary>From now on no leadership is to be handed over to the peers here.</summary>
+    /// <summary>Marks the local peers as stopping, so that no more leaderships are transferred to them.</summary>
     public void PublishStopping()
     {
         foreach (HostedPeer hosted in HostedPeers)
@@ -84,9 +89,9 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Called periodically, by one thread at a time. Followers at rest expect no heartbeats, and here no link ends with the
-    /// leader's silo. So if no silo reports that the leader leads, the followers here are told to forget it (rule 24). If
-    /// it is alive after all, they campaign in vain and find it again.
+    /// Makes quiesced local followers forget a leader that no silo reports (rule 24). They expect no heartbeats, and
+    /// this host has no link that closes when the leader's silo fails. If the leader is still alive, they campaign
+    /// unsuccessfully and then find it again. Call this method periodically, and not concurrently.
     /// </summary>
     public void LookForLeader()
     {
@@ -108,7 +113,7 @@ internal sealed partial class OrleansGroup
             peer.Post(replica => replica.ForgetLeader(missing));
     }
 
-    /// <summary>Moves a peer to another silo, after leadership has gone to another peer.</summary>
+    /// <summary>Moves a peer to another silo. If the peer is the leader, it transfers leadership first.</summary>
     public async Task MoveAwayAsync(PeerId peer, SiloAddress silo, CancellationToken cancellationToken)
     {
         if (FindHosted(peer) is not { Loop: { } loop } hosted)
@@ -120,8 +125,8 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Transfers leadership if it is here, and stops the peers. To be called while the others are still reachable (rule
-    /// 26).
+    /// Transfers leadership if the leader is local, and stops the peers. Call this method while the other peers are
+    /// still reachable (rule 26).
     /// </summary>
     public async Task StopPeersAsync()
     {
@@ -161,7 +166,8 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Reports the remote peers that are stored there. The status of a local peer is read from the peer itself.
+    /// Publishes the reports of the remote peers that are stored at the location. The status of a local peer is read
+    /// directly from the peer.
     /// </summary>
     private void Publish(string location)
     {
@@ -177,7 +183,9 @@ internal sealed partial class OrleansGroup
         }
     }
 
-    /// <summary>The peer to which a request for this location goes: the leader, if it is there.</summary>
+    /// <summary>
+    /// Returns the peer that receives requests for the location, which is the leader if it is stored there.
+    /// </summary>
     private PeerId PeerAt(string location)
     {
         PeerId found = default;
@@ -192,7 +200,7 @@ internal sealed partial class OrleansGroup
         return found;
     }
 
-    /// <summary>Sends the request once: a call that has failed may have been executed (rule 15).</summary>
+    /// <summary>Forwards a request without retrying, because a failed call may have been executed (rule 15).</summary>
     private async Task<ForwardedAnswer> ForwardAsync(string location, ForwardedRequest request, CancellationToken abandoned)
     {
         try
@@ -204,7 +212,7 @@ internal sealed partial class OrleansGroup
         }
         catch (Exception e) when (!abandoned.IsCancellationRequested)
         {
-            return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo has not answered: {e.Message}");
+            return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {e.Message}");
         }
     }
 }

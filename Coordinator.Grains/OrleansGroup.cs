@@ -9,10 +9,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// One group in a silo of an Orleans cluster: the peers whose grains are active here, and what other silos report of
-/// theirs. Invariant: that a peer runs here does not mean that it runs nowhere else; the epoch in its row fences off all
-/// but one (rules 2 to 6).
+/// One group in a silo of an Orleans cluster. It tracks the peers whose grains are active locally and the reports of
+/// peers on other silos.
 /// </summary>
+/// <remarks>
+/// A peer that runs here can also be running elsewhere. The epoch in its row fences off all activations but one (rules
+/// 2 to 6).
+/// </remarks>
 internal sealed partial class OrleansGroup : IAsyncDisposable
 {
     private readonly OrleansGroups _silo;
@@ -30,13 +33,13 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
         Gateway.AddSilos = status => silo.Names.AddSilos(group, status);
     }
 
-    /// <summary>Its number.</summary>
+    /// <summary>The group number.</summary>
     public int Group { get; }
 
-    /// <summary>Serves from any silo, wherever the leader is.</summary>
+    /// <summary>The gateway, which serves requests on any silo regardless of where the leader is.</summary>
     public GroupGateway Gateway => Hosted.Gateway;
 
-    /// <summary>The part that is the same in every host.</summary>
+    /// <summary>The host-independent part of the group.</summary>
     public HostedGroup Hosted { get; }
 
     public OrleansGroupOptions Options => _silo.Options;
@@ -45,13 +48,13 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
 
     public PeerTombstones Tombstones => _silo.Tombstones;
 
-    /// <summary>Peers whose grains are active here, whether they run yet or not.</summary>
+    /// <summary>The peers whose grains are active on this silo, including those that are not running yet.</summary>
     public IEnumerable<HostedPeer> HostedPeers => _hostedPeers.Values;
 
-    /// <summary>Those that run here.</summary>
+    /// <summary>The peers that are running on this silo.</summary>
     public IReadOnlyList<PeerLoop> Peers => Hosted.Peers;
 
-    /// <summary>Stops the peers that are still here.</summary>
+    /// <summary>Stops the peers that are still on this silo.</summary>
     public async ValueTask DisposeAsync()
     {
         await Hosted.DisposeAsync();
@@ -60,10 +63,10 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
 
     public HostedPeer? FindHosted(PeerId peer) => _hostedPeers.GetValueOrDefault(peer);
 
-    /// <summary>A grain of the peer has become active here.</summary>
+    /// <summary>Starts hosting a peer whose grain was activated on this silo.</summary>
     public HostedPeer StartHosting(PeerKey key, Action<string> leave, Action<SiloAddress> move)
     {
-        // If an earlier activation is still ending, the epoch of this one fences it off.
+        // If an earlier activation is still stopping, the new epoch fences it off.
         var hosted = new HostedPeer(this, key, leave, move, _log);
         _hostedPeers[key.Peer] = hosted;
         hosted.Start();
@@ -96,19 +99,22 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
         };
     }
 
-    /// <summary>The peer has started or stopped running.</summary>
+    /// <summary>Updates the list of local peers after a peer has started or stopped.</summary>
     public void Attach(HostedPeer hosted)
     {
         Hosted.Attach(() => _hostedPeers.Values.Select(one => one.Loop).OfType<PeerLoop>());
         Publish(hosted.Key.Peer);
-        // A silo that starts alone has nobody to wait for.
+        // If all peers are local, as on a silo that starts alone, start the election immediately.
         if (Hosted.Peers.Count == _silo.Locations.PeersOf(Group).Count)
             Hosted.BeginElection();
     }
 
     public void Dropped(PeerKey key, string why) => OrleansLog.MessageDropped(_log, key.ToString(), why);
 
-    /// <summary>Reports of the peers here. Of a peer that is active but does not run yet, only that it is here.</summary>
+    /// <summary>
+    /// Returns the reports of the local peers. For a peer that is active but not running yet, the report only states
+    /// that it is on this silo.
+    /// </summary>
     public GroupFact[] Facts()
     {
         IReadOnlyList<GroupFact> here = Hosted.View().Here;
@@ -125,7 +131,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
         Gateway.LeadershipChanged();
     }
 
-    /// <summary>The peer's grain has become active here, or is no longer.</summary>
+    /// <summary>Publishes that the peer's grain was activated or deactivated on this silo.</summary>
     private void Moved(PeerId peer)
     {
         Hosted.Changed();

@@ -8,12 +8,12 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Adds the groups' peers to a silo.</summary>
+/// <summary>Extension methods that add Coordinator's peers to a silo.</summary>
 internal static class OrleansGroupExtensions
 {
     /// <summary>
-    /// The peers, their placement, and a grain directory and a storage by the name of
-    /// <see cref="OrleansGroups.ProviderName"/>, in tables of the project's own beside those of the peers.
+    /// Registers the peers and their placement. Also registers a grain directory and a grain storage named
+    /// <see cref="OrleansGroups.ProviderName"/>, which use Coordinator's own tables.
     /// </summary>
     public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, OrleansGroupOptions options)
     {
@@ -55,10 +55,13 @@ internal static class OrleansGroupExtensions
 }
 
 /// <summary>
-/// Installs the tables before anything reads them, and starts the groups when the silo is a member. When it stops, leadership
-/// is handed over first (rule 26); then Orleans ends all activations, the peers' among them; and only when no grain is left
-/// that might still want something, the groups end.
+/// Connects the groups to the silo lifecycle. It installs the tables before anything reads them, and starts the groups
+/// once the silo is a cluster member.
 /// </summary>
+/// <remarks>
+/// On shutdown, leadership is transferred first (rule 26). Orleans then deactivates all grains, including the peers.
+/// The groups are disposed last, when no grain can use them anymore.
+/// </remarks>
 internal sealed class OrleansGroupLifecycle(
     OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer, IServiceProvider services,
     ILogger<OrleansGroups> log)

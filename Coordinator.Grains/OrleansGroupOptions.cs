@@ -7,94 +7,128 @@ using Npgsql;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>How the silos of an Orleans cluster run the groups. The same on all of them.</summary>
+/// <summary>
+/// Options that control how the silos of an Orleans cluster run the groups. Use the same options on all silos.
+/// </summary>
 public sealed record OrleansGroupOptions
 {
-    /// <summary>The database of the grain directory and the catalogue; of all peers too, if <see cref="Databases"/> is empty.</summary>
+    /// <summary>
+    /// Gets the connection string of the database for the grain directory and the group catalog. If
+    /// <see cref="Databases"/> is empty, this database also stores all peers.
+    /// </summary>
     public required string ConnectionString { get; init; }
 
     /// <inheritdoc cref="PeerDatabaseOptions.DataSource"/>
     internal NpgsqlDataSource? DataSource { get; init; }
 
     /// <summary>
-    /// Databases by name; every silo reaches all of them. At bootstrap each gets a peer of every group, so there has to be an odd
-    /// number; one that is listed later gets a peer when one is added.
+    /// Gets the connection strings of the peer databases, by name. Every silo must be able to reach all of them.
     /// </summary>
+    /// <remarks>
+    /// At bootstrap, each database gets one peer of every group, so their number must be odd. A database that is listed
+    /// later gets a peer only when you add one.
+    /// </remarks>
     public IReadOnlyDictionary<string, string> Databases { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>Where clients reach this silo over HTTP, for the status page; null: not told. Each silo has its own.</summary>
+    /// <summary>
+    /// Gets the URL at which clients reach this silo over HTTP, for the status page, or <see langword="null"/> to
+    /// report none. This value differs between silos.
+    /// </summary>
     public string? Url { get; init; }
 
-    /// <summary>From the founding on: what is stored has to be the same (rule 21). Names are spread over them by their namespaces.</summary>
+    /// <summary>
+    /// Gets the number of groups. Names are assigned to groups by namespace. The number is fixed at bootstrap and must
+    /// match the stored value (rule 21). The default is 1.
+    /// </summary>
     public int Groups { get; init; } = 1;
 
-    /// <summary>Peers of each group in the one database; counts only at bootstrap, and where <see cref="Databases"/> is empty.</summary>
+    /// <summary>
+    /// Gets the number of peers per group in the shared database. It applies only at bootstrap, and only if
+    /// <see cref="Databases"/> is empty. The default is 3.
+    /// </summary>
     public int Peers { get; init; } = 3;
 
     public ReplicaOptions Replica { get; init; } = new() { QuiesceElections = 2 };
 
     /// <summary>
-    /// Where a file for each peer remembers how far its storage has come, apart from the one database that all of them share, so
-    /// that one which goes back in time is found. Silos of a machine may have the same folder. Null: nothing remembers. It counts
-    /// only where <see cref="Databases"/> is empty: otherwise the silos' own database remembers.
+    /// Gets the directory for the durability marker files, which detect a rollback of the shared database, or
+    /// <see langword="null"/> to keep no files.
     /// </summary>
+    /// <remarks>
+    /// Silos on the same machine can share the directory. This option applies only if <see cref="Databases"/> is empty.
+    /// Otherwise, the markers are stored in the grain directory's database.
+    /// </remarks>
     public string? WitnessFolder { get; init; }
 
     /// <summary>
-    /// Where all share one database, and the group has one peer: it begins anew by itself when the database has perhaps lost something, in place of
+    /// Whether a single-peer group in a shared database recovers automatically from possible data loss instead of
     /// waiting for an operator.
     /// </summary>
     internal bool RenewsStorage { get; init; }
 
     /// <summary>
-    /// An operator vouches for the peers' databases as they are now, whatever others have seen of them: for one start of all
-    /// silos, to save what is in them.
+    /// Gets a value indicating whether the peer databases are accepted as they are, regardless of any evidence of a
+    /// rollback. Set it for a single start of all silos, to save the data in the databases.
     /// </summary>
     public bool TrustStorage { get; init; }
 
-    /// <summary>Limits that the replicated state enforces; count only at bootstrap.</summary>
+    /// <summary>Gets the limits that the replicated state enforces. They apply only at bootstrap.</summary>
     public StateSettings State { get; init; } = new();
 
     /// <summary>
-    /// What a new cluster is made of, in empty databases; null: of nothing. For the first start alone, on all silos of it or on
-    /// one that begins before the others: a silo that finds a cluster made of something else, or that an earlier start has made
-    /// and nobody runs, does not start its groups.
+    /// Gets the snapshots to restore into empty databases, or <see langword="null"/> to create an empty cluster.
     /// </summary>
+    /// <remarks>
+    /// Set this option only for the first start, either on all silos or on one silo that starts before the others. A
+    /// silo does not start its groups if it finds a cluster that was created from something else, or one that an
+    /// earlier start restored and that no silo is running.
+    /// </remarks>
     public ClusterRestore? Restore { get; init; }
 
-    /// <summary>How long a request waits for a leader before it is refused.</summary>
+    /// <summary>Gets how long a request waits for a leader before it is rejected. The default is 5 seconds.</summary>
     public TimeSpan LeaderTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a silo that stops, or gives its leader away, waits for another peer to take leadership over.</summary>
+    /// <summary>
+    /// Gets how long a silo waits for another peer to take over leadership when it stops or moves its leader. The
+    /// default is 1 second.
+    /// </summary>
     public TimeSpan HandOverTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a peer has to be lost for good, its database having no rows of it or being older than it was, until a new one
-    /// takes its place by itself. Null: only when somebody says so. Where all peers share one database this is always done, at
-    /// once.
+    /// Gets how long a peer must be lost before it is replaced automatically, or <see langword="null"/> to replace
+    /// peers only on request. A peer is lost if its rows are missing or its database was rolled back. With a shared
+    /// database, lost peers are always replaced immediately.
     /// </summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 
-    /// <summary>How often a silo asks each other one what is new there; peers that are active nowhere become so after it.</summary>
+    /// <summary>
+    /// Gets the interval at which a silo polls the other silos for changes and activates peers that are not active
+    /// anywhere. The default is 200 milliseconds.
+    /// </summary>
     public TimeSpan LookInterval { get; init; } = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How long an uneven distribution has to last before a peer is moved.</summary>
+    /// <summary>
+    /// Gets how long peers must be unevenly distributed before one is moved. The default is 2 seconds.
+    /// </summary>
     public TimeSpan BalanceDelay { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Between two looks at how leaders of several groups are spread over the silos.</summary>
+    /// <summary>
+    /// Gets the interval between checks of how leaders are distributed across the silos. The default is 5 seconds.
+    /// </summary>
     public TimeSpan SpreadInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <exception cref="ArgumentException">An option is out of its range.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
     public void Validate()
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(ConnectionString);
         if (Groups is < 1 or > Limits.GroupsMax)
-            throw new ArgumentException($"A cluster has 1 to {Limits.GroupsMax} groups, not {Groups}.");
+            throw new ArgumentException($"Groups must be between 1 and {Limits.GroupsMax}, but is {Groups}.");
         if (Databases.Count == 0 && (Peers is < 1 or > 7 || Peers % 2 == 0))
-            throw new ArgumentException($"A new group has an odd number of peers up to 7, not {Peers}.");
+            throw new ArgumentException($"Peers must be an odd number between 1 and 7, but is {Peers}.");
         if (ReplaceLostPeersAfter < TimeSpan.Zero)
-            throw new ArgumentException("A time is not negative.");
+            throw new ArgumentException("ReplaceLostPeersAfter must not be negative.");
         if (Restore?.Problem(Groups) is { } problem)
-            throw new ArgumentException($"What is to be restored cannot be: {problem}.");
+            throw new ArgumentException($"The snapshot files cannot be restored: {problem}.");
     }
 }

@@ -12,16 +12,17 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// All groups of the cluster in one silo of an Orleans cluster. Invariants: there are as many as the cluster was founded
-/// with, by their numbers (rule 21); periodic work is done once for all of them.
-/// </summary>
+/// <summary>All groups of the cluster in one silo of an Orleans cluster.</summary>
+/// <remarks>
+/// Invariants: the number of groups is the one that the cluster was bootstrapped with (rule 21). Periodic work is done
+/// once for all groups.
+/// </remarks>
 public sealed class OrleansGroups : IAsyncDisposable
 {
-    /// <summary>The name of the grain directory and of the grain storage in the configuration of Orleans.</summary>
+    /// <summary>The name of the grain directory and the grain storage in the Orleans configuration.</summary>
     public const string ProviderName = "coordinator";
 
-    /// <summary>How many peers of a database are loaded, or asked to become active, at a time.</summary>
+    /// <summary>The maximum number of peers per database that are loaded or activated concurrently.</summary>
     internal const int LoadsMax = 32;
 
     private static readonly TimeSpan SearchAgain = TimeSpan.FromSeconds(1);
@@ -31,7 +32,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     private readonly PeerSender _sender;
     private readonly IGrainFactory _grains;
 
-    /// <summary>To make a reference takes reflection, which costs more than a call.</summary>
+    /// <summary>Caches grain references, because creating one uses reflection and costs more than a call.</summary>
     private readonly ConcurrentDictionary<PeerKey, IRaftPeerGrain> _peerGrains = new();
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerDatabase, SemaphoreSlim> _loads = new();
@@ -58,7 +59,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         _log = logs.CreateLogger<OrleansGroups>();
         Locations = locations;
         _databases = new PeerDatabases(options, Locations, Time, logs, _log);
-        // In a database that all peers share, the table would go back in time together with them: there files are used.
+        // In a shared database, a marker table would be rolled back together with the peers, so files are used there.
         _witnesses = !Locations.IsShared ? new WitnessTable(options.ConnectionString, Time, _log)
             : options.RenewsStorage ? new WitnessTable(
                 new PeerDatabaseOptions { ConnectionString = options.ConnectionString, DataSource = options.DataSource }, isOfItsOwnServer: true, Time, _log)
@@ -89,18 +90,21 @@ public sealed class OrleansGroups : IAsyncDisposable
         Names = new SiloNames(this, silo.Name);
     }
 
-    /// <summary>The gateways of the groups, by group number. Each serves from any silo, wherever the leader is.</summary>
+    /// <summary>
+    /// The gateways, indexed by group number. Each serves requests on any silo, regardless of where the leader is.
+    /// </summary>
     public IReadOnlyList<GroupGateway> Gateways => Hosted.Gateways;
 
-    /// <summary>Whether a linearizable request to any group would be served now.</summary>
+    /// <summary>Whether every group can serve linearizable requests now.</summary>
     public bool IsReady => Founded.IsCompletedSuccessfully && Hosted.IsReady;
 
     /// <summary>
-    /// Completes with the cluster's id when the groups are found or founded; fails only if this silo cannot go on.
+    /// Completes with the cluster ID when the groups have been found or bootstrapped. It fails only if this silo cannot
+    /// run the groups.
     /// </summary>
     public Task<Guid> Founded => _founded.Task;
 
-    /// <summary>By their numbers.</summary>
+    /// <summary>The groups, indexed by group number.</summary>
     internal IReadOnlyList<OrleansGroup> Groups { get; }
 
     internal OrleansGroupOptions Options { get; }
@@ -108,11 +112,12 @@ public sealed class OrleansGroups : IAsyncDisposable
     internal PeerStorageLocations Locations { get; }
 
     /// <summary>
-    /// Peers move from silo to silo, so the witnesses are kept where every silo reaches them, if possible.
+    /// The durability marker options. Peers move between silos, so the markers are stored where every silo can reach
+    /// them if possible.
     /// </summary>
     internal WitnessOptions Witness { get; }
 
-    /// <summary>The part that is the same in every host.</summary>
+    /// <summary>The host-independent part of the groups.</summary>
     internal HostedGroups Hosted { get; }
 
     internal RemotePeerReports RemotePeers { get; }
@@ -129,18 +134,18 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     internal SiloAddress Address { get; }
 
-    /// <summary>The name of this silo in the rows of the peers that it runs.</summary>
+    /// <summary>The name that identifies this silo in the rows of the peers that it runs.</summary>
     internal string Owner { get; }
 
     internal bool IsStopping => _isStopping;
 
-    /// <summary>Once it is founded.</summary>
+    /// <summary>The cluster ID. Read it only after <see cref="Founded"/> has completed.</summary>
     internal Guid ClusterId => Founded.Result;
 
     /// <inheritdoc cref="OrleansFounding.Found"/>
     internal ByteString? FoundCluster => _founding.Found;
 
-    /// <summary>Stops the peers that are still here, then lets go of the databases.</summary>
+    /// <summary>Stops the remaining local peers and then closes the databases.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
@@ -155,14 +160,16 @@ public sealed class OrleansGroups : IAsyncDisposable
             await _witnesses.DisposeAsync();
     }
 
-    /// <summary>Founds or finds the groups, and keeps their peers running, until the silo stops.</summary>
+    /// <summary>Finds or bootstraps the groups, and keeps their peers running until the silo stops.</summary>
     internal void Start(PeerSupervisor supervisor, PeerBalancer balancer)
     {
         _lookout = supervisor;
         _running = Task.Run(() => RunAsync(supervisor, balancer));
     }
 
-    /// <summary>Null: there is no such group, and can be no such peer.</summary>
+    /// <summary>
+    /// Returns the peer's group, or <see langword="null"/> if the group number or peer ID is invalid.
+    /// </summary>
     internal OrleansGroup? Find(PeerKey key) =>
         (uint)key.Group < (uint)Groups.Count && key.Peer.Value > 0 ? Groups[key.Group] : null;
 
@@ -175,7 +182,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         key, static (peer, grains) => grains.GetGrain<IRaftPeerGrain>(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)), _grains);
 
     /// <summary>
-    /// Activates a peer that is active nowhere, on the silo that the placement chooses: any call of its grain does that.
+    /// Activates a peer that is not active anywhere by calling its grain. The placement director chooses the silo.
     /// </summary>
     internal async Task BeginAsync(PeerKey key, CancellationToken cancellationToken)
     {
@@ -189,7 +196,10 @@ public sealed class OrleansGroups : IAsyncDisposable
         }
     }
 
-    /// <summary>Makes a call that may activate a grain. A silo that stops leaves that to the others.</summary>
+    /// <summary>
+    /// Makes a call that may activate a grain, unless this silo is stopping. The other silos then activate the grain
+    /// instead.
+    /// </summary>
     internal async Task UnlessStoppingAsync(Func<Task> call)
     {
         using OpenCalls.Scope open = _calls.Open();
@@ -197,19 +207,25 @@ public sealed class OrleansGroups : IAsyncDisposable
             await call();
     }
 
-    /// <summary>Carries a peer's message to another one, or loses it.</summary>
+    /// <summary>Sends a message from one peer to another on a best-effort basis.</summary>
     internal void Send(Envelope envelope) => _sender.Send(envelope);
 
-    /// <summary>Null: it is no database of this cluster, or has not been reached yet.</summary>
+    /// <summary>
+    /// Returns the database at the location, or <see langword="null"/> if it does not belong to this cluster or has not
+    /// been reached yet.
+    /// </summary>
     internal PeerDatabase? DatabaseAt(string location) => _founding.IsSettled(location) ? _databases.Find(location) : null;
 
-    /// <summary>Of all databases together: a problem of one is a problem of all.</summary>
+    /// <summary>Returns the combined health of all databases. A problem in any database is reported.</summary>
     internal DatabaseHealth Health() => _databases.Health();
 
-    /// <summary>The id of the key that this silo encrypts secret values with; 0: none.</summary>
+    /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
     internal uint SecretKey { get; set; }
 
-    /// <summary>What other silos have to know before they give this one a peer, or believe what it stores.</summary>
+    /// <summary>
+    /// Adds this silo's capabilities and restrictions, which other silos need before they place a peer here or trust
+    /// what it stores.
+    /// </summary>
     internal void AddLimits(SiloFacts facts)
     {
         facts.SupportedLevel = Options.Replica.SupportedLevel;
@@ -218,24 +234,33 @@ public sealed class OrleansGroups : IAsyncDisposable
         facts.Avoid.Add(Tombstones.Standing().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
     }
 
-    /// <summary>Whether the silo belongs to this cluster, as one with other databases or another number of groups does not.</summary>
+    /// <summary>
+    /// Returns whether the silo belongs to this cluster. A silo with different databases or a different number of
+    /// groups does not.
+    /// </summary>
     internal bool IsOfCluster(SiloAddress host) => LimitsOf(host) is not null;
 
-    /// <summary>Whether the peer could run on that silo now, as far as that silo knows.</summary>
+    /// <summary>Returns whether the peer can run on the silo now, according to that silo's report.</summary>
     internal bool CanRun(SiloAddress host, PeerKey key) => AbilityOf(host, key) == PeerAbility.Able;
 
     /// <inheritdoc cref="PeerAbility"/>
     internal PeerAbility AbilityOf(SiloAddress host, PeerKey key) =>
         PeerAbilities.Of(LimitsOf(host), key, DatabaseOf(key), Groups[key.Group].FeatureLevel);
 
-    /// <summary>Whether this silo reaches the peer's database.</summary>
+    /// <summary>Returns whether this silo can reach the peer's database.</summary>
     internal bool Reaches(PeerKey key) => LimitsOf(Address) is { } limits && !limits.Unreached.Contains(DatabaseOf(key));
 
-    /// <summary>Whether that silo reaches all databases that this one does, and its program applies the levels of all groups.</summary>
+    /// <summary>
+    /// Returns whether the silo can reach every database that this silo can reach, and supports the feature levels of
+    /// all groups.
+    /// </summary>
     internal bool CanRunNoLess(SiloAddress host) => LimitsOf(host) is { } limits && !limits.Unreached.Except(_databases.FindUnreached()).Any()
         && Groups.All(group => UpgradeReadiness.Applies(limits.SupportedLevel, group.FeatureLevel));
 
-    /// <summary>Null: it is not of this cluster, as far as is known.</summary>
+    /// <summary>
+    /// Returns the silo's capabilities and restrictions, or <see langword="null"/> if it is not known to belong to this
+    /// cluster.
+    /// </summary>
     private SiloFacts? LimitsOf(SiloAddress host)
     {
         if (!host.Equals(Address))
@@ -249,22 +274,24 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     private RenewableWitness Renewable(PeerKey key, Guid storageId) => new(_witnesses!, key, storageId, Options.WitnessFolder, _log);
 
-    /// <summary>As in <see cref="SiloFacts.Unreached"/>.</summary>
+    /// <summary>
+    /// Returns the name of the peer's database in the form that <see cref="SiloFacts.Unreached"/> uses.
+    /// </summary>
     private string DatabaseOf(PeerKey key) => Locations.IsShared ? "" : Locations.Find(key) ?? "";
 
-    /// <summary>Opens the database that stores the peer; waits for it as long as it takes.</summary>
-    /// <exception cref="GroupStartException">It is in none of them.</exception>
+    /// <summary>Opens the database that stores the peer, waiting indefinitely for it.</summary>
+    /// <exception cref="GroupStartException">None of the databases contains the peer.</exception>
     internal async Task<PeerDatabase> OpenDatabaseAsync(PeerKey key, CancellationToken cancellationToken)
     {
         await _founded.Task.WaitAsync(cancellationToken);
         while (Locations.Find(key) is null)
         {
-            // Another silo has made it, and this one has not heard of it yet.
+            // Another silo created the peer, and this silo has not learned of it yet.
             bool isEverywhere = await _founding.LearnStoredAsync(key, cancellationToken);
             if (Locations.Find(key) is not null)
                 break;
             if (isEverywhere)
-                throw new GroupStartException($"Peer {key} is in none of the databases.");
+                throw new GroupStartException($"Peer {key} was not found in any database.");
             await Task.Delay(SearchAgain, Time, cancellationToken);
         }
         return await _databases.OpenAsync(Locations.Find(key)!, cancellationToken);
@@ -273,8 +300,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     internal async Task<(ActivatedPeer Peer, PeerAddition? Addition)> LoadAsync(
         PeerKey key, PeerDatabase database, CancellationToken cancellationToken)
     {
-        // A silo that takes over many peers at once must not ask a database for all of their logs at once; nor must one that
-        // is away hold up the peers of another.
+        // Limit concurrent loads, so that a silo that takes over many peers does not overload a database. The limit is
+        // per database, so that an unavailable database does not delay the peers of another.
         SemaphoreSlim loads = _loads.GetOrAdd(database, _ => new SemaphoreSlim(LoadsMax));
         await loads.WaitAsync(cancellationToken);
         try
@@ -292,11 +319,11 @@ public sealed class OrleansGroups : IAsyncDisposable
         }
     }
 
-    /// <summary>Adds a peer in a database. The first one also makes the database part of the cluster.</summary>
+    /// <summary>Adds a peer to a database. Adding the first peer also joins the database to the cluster.</summary>
     internal async Task TakePartAsync(
         string location, PeerDatabase database, Func<JoiningCluster?, Task> add, CancellationToken cancellationToken)
     {
-        // Two groups may add their first peers there at the same time.
+        // Two groups can add their first peers to the database concurrently.
         await _takingPart.WaitAsync(cancellationToken);
         try
         {
@@ -309,7 +336,7 @@ public sealed class OrleansGroups : IAsyncDisposable
                 }
                 catch (Exception e) when (e is InvalidOperationException or PostgresException { SqlState: PostgresErrorCodes.UniqueViolation })
                 {
-                    // Another silo may have been first. If none was, trying again would fail for ever.
+                    // Another silo may have joined the database first. If not, a retry would fail forever.
                     if (await _founding.JoiningAsync(location, database, cancellationToken) is not null)
                         throw;
                 }
@@ -322,14 +349,17 @@ public sealed class OrleansGroups : IAsyncDisposable
         }
     }
 
-    /// <summary>Transfers all leaderships that are here, and stops the peers; to be called while the others are reached (rule 26).</summary>
+    /// <summary>
+    /// Transfers all local leaderships and stops the peers. Call this method while the other silos are still reachable
+    /// (rule 26).
+    /// </summary>
     internal async Task StopPeersAsync()
     {
         _isStopping = true;
         foreach (OrleansGroup group in Groups)
             group.PublishStopping();
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()).Append(_calls.DrainAsync(OpenCalls.Patience)));
-        // Those that the last calls have activated.
+        // Also stop the peers that the last calls activated.
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()));
     }
 
@@ -350,7 +380,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The silo stops.
+            // The silo is stopping.
         }
         catch (Exception e)
         {

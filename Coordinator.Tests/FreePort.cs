@@ -4,16 +4,16 @@ using System.Net.Sockets;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// A port of this machine that nobody listens at now. It may be used seconds later: so no other test of this process is given
-/// it, and it is none of those that the system gives to connections, silos to Orleans (from 11111 and from 30000 on), or
-/// that instances of an application take (from 17400 on).
+/// Finds a local port that is currently free. The port may be used seconds later, so it is not given to another test in
+/// this process. It is also outside the ephemeral range, the Orleans ranges (from 11111 and from 30000) and the range
+/// of in-application instances (from 17400).
 /// </summary>
 internal static class FreePort
 {
     private const int First = 12_000;
     private const int Count = 5_000;
 
-    // Several processes may run tests.
+    // Start at a random offset, because several processes may run tests.
     private static int _last = Random.Shared.Next(Count);
 
     public static int Find()
@@ -29,7 +29,7 @@ internal static class FreePort
             }
             catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
             {
-                // The next one, then.
+                // Try the next port.
             }
         }
     }

@@ -1,11 +1,13 @@
 namespace Coordinator.Tests;
 
-/// <summary>A run that takes minutes: skipped unless its variable is set, as its script does.</summary>
+/// <summary>
+/// A test that takes minutes. It is skipped unless its environment variable is set, which its script does.
+/// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class LongRunFactAttribute : FactAttribute
 {
-    /// <param name="variable">Of the environment: how often, or how many.</param>
-    /// <param name="command">Runs it.</param>
+    /// <param name="variable">The environment variable that sets the size of the run.</param>
+    /// <param name="command">The command that runs the test.</param>
     public LongRunFactAttribute(string variable, string command) =>
-        Skip = RunSize.Find(variable) is null ? $"Takes minutes: {command} runs it." : null;
+        Skip = RunSize.Find(variable) is null ? $"This test takes minutes. Run it with {command}." : null;
 }

@@ -7,14 +7,14 @@ using Xunit.Sdk;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// xunit, with collections that begin strictly in <see cref="TestOrder"/>. Its own runner lets all of them race for a place, and a long one that
-/// loses the race runs on alone in the end.
+/// An xUnit framework that starts collections strictly in <see cref="TestOrder"/>. The default runner lets all
+/// collections compete for a slot, so a long collection that starts late ends up running alone.
 /// </summary>
 public sealed class OrderedTestFramework : XunitTestFramework
 {
     /// <summary>
-    /// Tests that compute or block keep one each, and the pool adds no more than two a second: servers and clients of the tests beside them
-    /// would stand still for that long.
+    /// The minimum number of thread pool threads per core. Each computing or blocking test occupies a thread, and the
+    /// pool adds at most two per second, which would stall the servers and clients of concurrent tests.
     /// </summary>
     private const int ThreadsPerCore = 12;
 

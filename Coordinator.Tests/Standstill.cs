@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// For how long this process has stood still since this was made: a thread that only sleeps was woken so late. A product that
-/// is late for that alone is right.
+/// Measures the longest pause of this process since creation, by how late a sleeping thread wakes. Tests use it to
+/// excuse delays that only such a pause caused.
 /// </summary>
 internal sealed class Standstill : IDisposable
 {
@@ -15,7 +15,8 @@ internal sealed class Standstill : IDisposable
     private long _wokenAt = Stopwatch.GetTimestamp();
     private volatile bool _isOver;
 
-    /// <param name="ofPool">Whether it counts too that the thread pool comes to nothing.</param>
+    /// <summary>Starts measuring.</summary>
+    /// <param name="ofPool">Whether thread pool starvation also counts as a pause.</param>
     public Standstill(bool ofPool = false)
     {
         Thread thread = new(() =>
@@ -32,7 +33,7 @@ internal sealed class Standstill : IDisposable
         thread.Start();
     }
 
-    /// <summary>With the one that goes on, or has just ended.</summary>
+    /// <summary>The longest pause, including one that is in progress or has just ended.</summary>
     public TimeSpan Longest
     {
         get

@@ -4,11 +4,12 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests;
 
-/// <summary>
-/// Keeps the processors busy to the end. It begins with the collections of many classes, whose tests run one after the other: one that began
-/// last would run on alone. Then each folder's classes are spread evenly, so that those that wait run beside those that compute.
-/// The folders whose tests are all short come last.
-/// </summary>
+/// <summary>Orders test collections so that all processors stay busy until the end of the run.</summary>
+/// <remarks>
+/// Collections with many classes start first, because their tests run sequentially and would otherwise finish alone.
+/// The classes of each folder are then spread evenly, so that waiting tests run alongside CPU-bound tests. Folders with
+/// only short tests run last.
+/// </remarks>
 public sealed class TestOrder : ITestCollectionOrderer
 {
     private static readonly string[] ShortFolders =
@@ -23,7 +24,10 @@ public sealed class TestOrder : ITestCollectionOrderer
 
     private static int StartOf(string? folder) => folder is null ? 0 : ShortFolders.Contains(folder) ? 2 : 1;
 
-    /// <summary>Null: it is a collection of many classes. That of one class is called "Test collection for Coordinator.Tests.Folder.Class".</summary>
+    /// <summary>
+    /// Returns the collection's test folder, or null for a collection of many classes. A single-class collection is
+    /// named "Test collection for Coordinator.Tests.Folder.Class".
+    /// </summary>
     private static string? FolderOf(ITestCollection collection) =>
         collection.CollectionDefinition is null ? collection.DisplayName.Split('.').ElementAtOrDefault(2) ?? "" : null;
 }

@@ -4,8 +4,8 @@ using Xunit.Sdk;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// The seeds of a test that draws its cases. Most are always the same; each fourth turns with the day, so that code which nobody
-/// changes goes on being explored. A failure says how to run its seed alone.
+/// Provides seeds for randomized tests. Most seeds are fixed, and every fourth changes daily, so that unchanged code
+/// continues to be explored. A failure prints the command that replays its seed.
 /// </summary>
 internal static class TestSeeds
 {
@@ -14,13 +14,14 @@ internal static class TestSeeds
 
     private static readonly int Today = (int)(DateTime.UtcNow - DateTime.UnixEpoch).TotalDays % PerDay;
 
-    /// <summary>Not one alone, which reaches little of what all of them have to.</summary>
+    /// <summary>Whether all seeds run. A single replayed seed cannot satisfy assertions about total coverage.</summary>
     public static bool AreAll => RunSize.Find(Variable) is null;
 
-    /// <summary>Those that turn with the day.</summary>
+    /// <summary>Returns seeds that change daily.</summary>
     public static IEnumerable<int> OfToday(int first, int count) => Enumerable.Range((Today * PerDay) + first, count);
 
-    /// <exception cref="XunitException">Of the first seed that fails; what it failed by is inside.</exception>
+    /// <summary>Runs a test for each seed.</summary>
+    /// <exception cref="XunitException">A seed failed. The inner exception is the original failure.</exception>
     public static void Run(
         int first, int count, Action<int> test, [CallerFilePath] string file = "")
     {

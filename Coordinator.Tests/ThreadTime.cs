@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Coordinator.Tests;
 
-/// <summary>What a piece of code costs the processor, however busy the machine is with other things.</summary>
+/// <summary>
+/// Measures the CPU time that code uses on the current thread, regardless of other load on the machine.
+/// </summary>
 internal static class ThreadTime
 {
     private const int OfThisThread = 3;

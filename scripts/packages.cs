@@ -1,4 +1,4 @@
-// What scripts/packages compiles with the packages, and runs: SHOP FEED VERSION URL.
+// The program that scripts/packages compiles against the packages and runs: SHOP FEED VERSION URL.
 using System.IO.Compression;
 using System.Xml.Linq;
 using Coordinator.Client;
@@ -28,14 +28,14 @@ CoordinatorClient client = host.Services.GetRequiredService<CoordinatorClient>()
 await client.Configuration.ImportAsync("shop/", [new Setting("Currency", "EUR")]);
 IConfigurationRoot settings = new ConfigurationBuilder()
     .AddCoordinator("shop/", options => options.ConfigureClient = one => one.Endpoints.Add(url)).Build();
-Expect(settings["Currency"] == "EUR", "a setting is read that was stored");
+Expect(settings["Currency"] == "EUR", "a stored setting can be read");
 
 IDistributedLockProvider locks = new CoordinatorDistributedSynchronizationProvider(client);
 await using (IDistributedSynchronizationHandle order = await locks.CreateLock("orders/42").AcquireAsync(TimeSpan.FromSeconds(10)))
-    Expect(await client.Locks.TryAcquireAsync("orders/42") is null, "a lock keeps others out");
+    Expect(await client.Locks.TryAcquireAsync("orders/42") is null, "a held lock excludes other callers");
 await using LockHandle held = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(10));
 using FenceScope scope = held.FenceSaveChanges();
-Expect(NpgsqlFences.InstallScript.Contains("assert_fence", StringComparison.Ordinal), "the fences' script is in its package");
+Expect(NpgsqlFences.InstallScript.Contains("assert_fence", StringComparison.Ordinal), "the fences package contains its install script");
 ((IDisposable)settings).Dispose();
 
 problems.ForEach(Console.Error.WriteLine);
@@ -44,7 +44,7 @@ return problems.Count == 0 ? 0 : 1;
 void Expect(bool holds, string what)
 {
     if (!holds)
-        problems.Add($"It does not hold that {what}.");
+        problems.Add($"Check failed: {what}.");
 }
 
 IEnumerable<string> ProblemsOf(string package)
@@ -53,7 +53,7 @@ IEnumerable<string> ProblemsOf(string package)
     XElement about = XDocument.Load(content.Entries.Single(entry => entry.Name.EndsWith(".nuspec", StringComparison.Ordinal)).Open()).Root!.Elements().First();
     string Value(string name) => about.Elements().FirstOrDefault(element => element.Name.LocalName == name)?.Value ?? "";
     if (Value("version") != version)
-        yield return $"has the version {Value("version")}";
+        yield return $"has the wrong version {Value("version")}";
     if (Value("description").Length < 50)
         yield return "has no description of its own";
     if (content.GetEntry(Value("readme") is { Length: > 0 } readme ? readme : "README.md") is not { Length: > 100 })
@@ -64,6 +64,6 @@ IEnumerable<string> ProblemsOf(string package)
     {
         string id = needed.Attribute("id")!.Value;
         if (id.StartsWith("Coordinator.", StringComparison.Ordinal) && !File.Exists(Path.Combine(feed, $"{id}.{needed.Attribute("version")!.Value}.nupkg")))
-            yield return $"needs {id} {needed.Attribute("version")!.Value}, which is not there";
+            yield return $"depends on {id} {needed.Attribute("version")!.Value}, which is not in the feed";
     }
 }

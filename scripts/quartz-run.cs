@@ -3,14 +3,18 @@
 #:property ManagePackageVersionsCentrally=false
 #:property PublishAot=false
 #:property RunAnalyzers=false
-// How often Quartz.NET's clustered store starts each due run, on the PostgreSQL that the connection string names. Five nodes, which are processes,
-// run 60 jobs that are due once a minute each and take 5 s. Every 15 s a node is killed and another one started, or one is paused for 40 s. All
-// settings are the package's own defaults; the jobs allow no concurrent execution, and every other one requests recovery.
+// Measures how often Quartz.NET's clustered store starts each due run on the given PostgreSQL database. Five node
+// processes run 60 jobs, each of which is due once a minute and takes 5 s. Every 15 s, a node is either killed and
+// replaced or paused for 40 s. All settings are Quartz.NET's defaults. The jobs disallow concurrent execution, and
+// every second job requests recovery.
 //
-//   dotnet run scripts/quartz-run.cs -- "Host=…;Username=…;Password=…;Database=…" [MINUTES, 5] [SECONDS that the nodes' clocks differ by, 0] [faults | calm]
+//   dotnet run scripts/quartz-run.cs -- "Host=…;Username=…;Password=…;Database=…" [MINUTES] [SKEW] [faults | calm]
 //
-// It makes Quartz.NET's tables there if they are missing, and empties them. A node that notices that it stood still, whoever has paused it, counts as
-// lost for that time: on a busy machine that is more often than this program has done it, and the result says so.
+// MINUTES is the duration (default: 5). SKEW is the difference between the nodes' clocks in seconds (default: 0).
+//
+// The script creates Quartz.NET's tables if they are missing, and empties them. A node that detects a pause of any
+// cause counts as lost for that time. On a busy machine, there are more pauses than this script causes, and the result
+// reports them.
 using System.Diagnostics;
 using System.Globalization;
 using Npgsql;
@@ -30,7 +34,7 @@ if (args is ["node", var ownDatabase, var name, var ahead])
 }
 if (args.Length == 0)
 {
-    Console.Error.WriteLine("Which PostgreSQL? Give its connection string.");
+    Console.Error.WriteLine("Specify the connection string of a PostgreSQL database.");
     return 2;
 }
 
@@ -44,7 +48,7 @@ await ScheduleAsync();
 List<(Process Process, string Name)> running = [];
 List<Loss> losses = [];
 int started = 0;
-// The clocks are spread evenly, from the one that is most behind to the one that is most ahead.
+// The clock offsets are spread evenly, from the furthest behind to the furthest ahead.
 for (int i = 0; i < Nodes; i++)
     Start(i);
 DateTimeOffset from = Minute(DateTimeOffset.UtcNow).AddMinutes(1), until = Minute(from + time);
@@ -74,7 +78,7 @@ while (DateTimeOffset.UtcNow < until)
         Signal("CONT", process);
     }
 }
-// What is late may still come.
+// Wait for late runs.
 await Task.Delay(TimeSpan.FromSeconds(90));
 foreach ((Process process, _) in running)
     process.Kill();
@@ -140,7 +144,8 @@ async Task ReportAsync()
         while (await reader.ReadAsync())
         {
             int job = reader.GetInt32(0);
-            // A misfire is due when somebody has found it: it stands for the last time of the schedule before that.
+            // A misfire reports the time at which it was detected as its due time. Map it to the preceding scheduled
+            // time.
             DateTimeOffset due = Minute(reader.GetFieldValue<DateTimeOffset>(1).AddSeconds(-job)).AddSeconds(job);
             runs.Add(new Run(job, due, reader.GetString(2), reader.GetBoolean(3), reader.GetFieldValue<DateTimeOffset>(4), reader.IsDBNull(5) ? null : reader.GetFieldValue<DateTimeOffset>(5)));
         }
@@ -158,7 +163,7 @@ async Task ReportAsync()
         for (int job = 0; job < Jobs; job++, times++)
         {
             Run[] starts = [.. byDue[(job, minute.AddSeconds(job))]];
-            // Wanted: one, and another one for each that was lost with its node, if the job requests recovery.
+            // Expect one start, plus one for each start that was lost with its node if the job requests recovery.
             int wanted = 1 + (job % 2 == 0 ? starts.Count(IsLost) : 0);
             never += starts.Length == 0 ? 1 : 0;
             once += starts.Length == 1 ? 1 : 0;
@@ -171,21 +176,21 @@ async Task ReportAsync()
     double early = counted.Length == 0 ? 0 : counted.Max(run => (run.Due - run.Began).TotalSeconds);
     Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
         $"""
-        Quartz.NET {typeof(IScheduler).Assembly.GetName().Version}, clocks {apart} s apart, {killed} nodes killed, {paused} paused for {pauseTime.TotalSeconds} s, {losses.Count - killed - paused} others that stood still
-        {times} due runs: {once} started once, {again} again after a loss, as their jobs ask for; {twice} started more often than that, {never} never
-        {late} runs wrote after the next run of their job had begun; the earliest began {Math.Max(early, 0):F1} s before its time, the latest {counted.Max(run => (run.Began - run.Due).TotalSeconds):F1} s after it
+        Quartz.NET {typeof(IScheduler).Assembly.GetName().Version}, clocks {apart} s apart, {killed} nodes killed, {paused} paused for {pauseTime.TotalSeconds} s, {losses.Count - killed - paused} other stalls
+        {times} due runs: {once} started once, {again} restarted after a loss as configured, {twice} started too often, {never} never started
+        {late} runs wrote after the job's next run had started; the earliest run started {Math.Max(early, 0):F1} s early, the latest {counted.Max(run => (run.Began - run.Due).TotalSeconds):F1} s late
         """));
 }
 
-// Quartz.NET needs a moment to note that a run has ended.
+// Allow one extra second, because Quartz.NET needs a moment to record the end of a run.
 bool IsLost(Run run) => losses.Exists(loss => loss.Node == run.Node && loss.Until >= run.Began && loss.From <= run.Began + Work.Duration + TimeSpan.FromSeconds(1));
 
 internal sealed record Run(int Job, DateTimeOffset Due, string Node, bool IsAgain, DateTimeOffset Began, DateTimeOffset? Ended);
 
-/// <summary>The node was killed, or stood still.</summary>
+/// <summary>A period in which a node was killed or paused.</summary>
 internal sealed record Loss(string Node, DateTimeOffset From, DateTimeOffset Until);
 
-/// <summary>Of a machine whose clock is wrong.</summary>
+/// <summary>The clock of a machine whose time is offset.</summary>
 internal sealed class ShiftedTime(TimeSpan ahead) : TimeProvider
 {
     public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + ahead;
@@ -212,7 +217,7 @@ internal sealed class Work : IJob
         await RunAsync("update quartz_run set ended = clock_timestamp() where id = $1", id);
     }
 
-    /// <summary>Notes each time in which this process stood still.</summary>
+    /// <summary>Records each period in which this process was paused.</summary>
     public static async Task WatchAsync()
     {
         while (true)

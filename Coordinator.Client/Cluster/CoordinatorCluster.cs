@@ -6,25 +6,36 @@ using Google.Protobuf;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// The peers of a group, and changes to them. All members throw <see cref="CoordinatorTimeoutException"/> if the cluster
-/// doesn't answer and nothing was changed, <see cref="CoordinatorOutcomeUnknownException"/> if a change may have
-/// happened, and <see cref="CoordinatorException"/> for any other refusal. Every change is safe to repeat.
-/// </summary>
+/// <summary>Inspects and changes the peers of the cluster's groups.</summary>
+/// <remarks>
+/// All methods throw <see cref="CoordinatorTimeoutException"/> if the cluster does not respond and nothing was changed,
+/// <see cref="CoordinatorOutcomeUnknownException"/> if a change might have been applied, and
+/// <see cref="CoordinatorException"/> if the request is rejected. Every change is safe to retry.
+/// </remarks>
 public class CoordinatorCluster
 {
     private readonly ClientGroups _groups;
 
     internal CoordinatorCluster(ClientGroups groups) => _groups = groups;
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorCluster"/> class for mocking.</summary>
     protected CoordinatorCluster() => _groups = null!;
 
-    /// <summary>How many groups the cluster has, numbered from 0: as many as it was founded with.</summary>
+    /// <summary>
+    /// Gets the number of groups, which is fixed when the cluster is created. Groups are numbered from 0.
+    /// </summary>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The number of groups.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<int> CountGroupsAsync(CancellationToken cancellationToken = default) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary>The group of <paramref name="name"/>, which its namespace decides: the part before the first '/'.</summary>
+    /// <summary>Gets the group that a name belongs to.</summary>
+    /// <remarks>The group is determined by the name's namespace, which is the part before the first <c>/</c>.</remarks>
+    /// <param name="name">A resource name or key.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The group number.</returns>
+    /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken = default)
     {
@@ -32,6 +43,10 @@ public class CoordinatorCluster
         return GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
     }
 
+    /// <summary>Gets the status of a group and its peers.</summary>
+    /// <param name="group">The group number.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The status of the group.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<GroupInfo> DescribeAsync(int group = 0, CancellationToken cancellationToken = default)
     {
@@ -39,9 +54,15 @@ public class CoordinatorCluster
         return ToInfo((await AskAsync(request, cancellationToken).ConfigureAwait(false)).Group);
     }
 
-    /// <summary>Ends when the new leader is known.</summary>
-    /// <param name="toPeerId">A voter; null: whichever other one is furthest.</param>
-    /// <param name="cancellationToken">Ends the wait; leadership may or may not be handed over.</param>
+    /// <summary>Transfers the leadership of a group to another peer and waits until the new leader is known.</summary>
+    /// <param name="toPeerId">
+    /// The ID of a voting peer, or <see langword="null"/> to choose the most up-to-date other voter.
+    /// </param>
+    /// <param name="group">The group number.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. The leadership might still be transferred.
+    /// </param>
+    /// <returns>The status of the group after the transfer.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<GroupInfo> TransferLeadershipAsync(
         long? toPeerId = null, int group = 0, CancellationToken cancellationToken = default)
@@ -53,13 +74,26 @@ public class CoordinatorCluster
         return ToInfo((await AskAsync(request, cancellationToken).ConfigureAwait(false)).Group);
     }
 
-    /// <summary>Adds a peer. It joins as a learner, and votes once it has caught up: that is not waited for.</summary>
-    /// <param name="learner">It never votes.</param>
-    /// <param name="nonce">One nonce adds one peer, however often it is asked; null: a new one.</param>
-    /// <param name="silo">Where, in a cluster of several silos; null: on the silo of the peer that it replaces.</param>
-    /// <param name="replaces">A voter whose place it takes once it has caught up; null: nobody's.</param>
-    /// <param name="cancellationToken">Ends the wait; the peer may or may not be added.</param>
-    /// <returns>The new peer's id.</returns>
+    /// <summary>Adds a peer to a group.</summary>
+    /// <remarks>
+    /// The peer joins as a learner and becomes a voter when it has caught up. This method does not wait for the
+    /// promotion.
+    /// </remarks>
+    /// <param name="learner"><see langword="true"/> to add a peer that never votes.</param>
+    /// <param name="nonce">
+    /// An idempotency key, or <see langword="null"/> to generate one. Requests with the same nonce add only one peer.
+    /// </param>
+    /// <param name="silo">
+    /// The server that hosts the peer in a cluster of several servers, or <see langword="null"/> to use the server of
+    /// the replaced peer.
+    /// </param>
+    /// <param name="replaces">
+    /// The ID of a voter that the new peer replaces when it has caught up, or <see langword="null"/> to replace no
+    /// peer.
+    /// </param>
+    /// <param name="group">The group number.</param>
+    /// <param name="cancellationToken">A token that cancels the wait. The peer might still be added.</param>
+    /// <returns>The ID of the new peer.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<long> AddPeerAsync(
         bool learner = false, Guid? nonce = null, string? silo = null, long? replaces = null, int group = 0,
@@ -79,8 +113,13 @@ public class CoordinatorCluster
         return (await AskAsync(request, cancellationToken).ConfigureAwait(false)).PeerId;
     }
 
-    /// <summary>Removes a peer; its id is never used again. One that was removed already is no error.</summary>
-    /// <param name="cancellationToken">Ends the wait; the peer may or may not be removed.</param>
+    /// <summary>
+    /// Removes a peer from a group. The peer's ID is never reused, and removing an already removed peer succeeds.
+    /// </summary>
+    /// <param name="peerId">The ID of the peer.</param>
+    /// <param name="group">The group number.</param>
+    /// <param name="cancellationToken">A token that cancels the wait. The peer might still be removed.</param>
+    /// <returns>A task that completes when the peer has been removed.</returns>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task RemovePeerAsync(long peerId, int group = 0, CancellationToken cancellationToken = default)
     {
@@ -89,12 +128,20 @@ public class CoordinatorCluster
         await AskAsync(request, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Says of all groups that their silos stay with the present program: what it stores may then be what the program before
-    /// can't read. Refused with <see cref="ErrorCode.MemberNotUpgraded"/> while a member does not support the level.
-    /// </summary>
-    /// <param name="level">Such as <see cref="GroupInfo.PossibleFeatureLevel"/>; a group that has it already stays as it is.</param>
-    /// <param name="cancellationToken">Ends the wait; some of the groups may have the level.</param>
+    /// <summary>Confirms an upgrade by raising the feature level of all groups.</summary>
+    /// <remarks>After the confirmation, the cluster can store data that the previous version cannot read.</remarks>
+    /// <param name="level">
+    /// The feature level, such as <see cref="GroupInfo.PossibleFeatureLevel"/>. A group that already has this level is
+    /// not changed.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. Some groups might already have the new level.
+    /// </param>
+    /// <returns>A task that completes when all groups have the level.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if a member does not support the
+    /// level.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task ConfirmUpgradeAsync(int level, CancellationToken cancellationToken = default)
     {

@@ -1,63 +1,92 @@
 namespace Coordinator.Client;
 
-/// <summary>A group of the cluster, as its leader knows it.</summary>
+/// <summary>Describes a group of the cluster, as reported by its leader.</summary>
 public sealed record GroupInfo
 {
+    /// <summary>Gets the group number.</summary>
     public required int Group { get; init; }
 
-    /// <summary>Null: none is known.</summary>
+    /// <summary>Gets the peer ID of the leader, or <see langword="null"/> if no leader is known.</summary>
     public long? LeaderPeerId { get; init; }
 
+    /// <summary>Gets the current Raft term.</summary>
     public long Term { get; init; }
 
+    /// <summary>Gets the index of the last committed log entry.</summary>
     public long CommitIndex { get; init; }
 
-    /// <summary>Of the last change of configuration.</summary>
+    /// <summary>Gets the revision of the latest configuration change.</summary>
     public long Revision { get; init; }
 
+    /// <summary>Gets the number of open sessions in the group.</summary>
     public int Sessions { get; init; }
 
+    /// <summary>Gets the feature level that is in effect for the group.</summary>
     public int FeatureLevel { get; init; }
 
-    /// <summary>What <see cref="CoordinatorCluster.ConfirmUpgradeAsync"/> may raise it to now.</summary>
+    /// <summary>
+    /// Gets the highest feature level that <see cref="CoordinatorCluster.ConfirmUpgradeAsync"/> can currently confirm.
+    /// </summary>
     public int PossibleFeatureLevel { get; init; }
 
-    /// <summary>Whether silos may still go back to the release before theirs.</summary>
+    /// <summary>Gets a value indicating whether the servers can still be downgraded to the previous version.</summary>
     public bool CanGoBack { get; init; }
 
-    /// <summary>The cluster was restored, and nobody gets a lock until then, since former holders may still work; null: it grants.</summary>
+    /// <summary>
+    /// Gets the end of the grace period after a restore, or <see langword="null"/> if the group is granting locks.
+    /// </summary>
+    /// <remarks>
+    /// The group grants nothing during the grace period, because former holders might still be working.
+    /// </remarks>
     public DateTimeOffset? GrantsHeldBackUntil { get; init; }
 
-    /// <summary>Of the voters that have caught up, how many may be lost now with a quorum of them left.</summary>
+    /// <summary>Gets the number of up-to-date voters that can fail without the group losing its quorum.</summary>
     public int FailuresTolerated { get; init; }
 
+    /// <summary>Gets the number of voting peers.</summary>
     public int Voters { get; init; }
 
-    /// <summary>Those that are reached from the silo that was asked, run, and do not lag.</summary>
+    /// <summary>
+    /// Gets the number of voters that are running, up to date, and reachable from the queried server.
+    /// </summary>
     public int VotersCaughtUp { get; init; }
 
-    /// <summary>In the order of their ids.</summary>
+    /// <summary>Gets the peers of the group, ordered by ID.</summary>
     public required IReadOnlyList<PeerInfo> Peers { get; init; }
 }
 
-/// <summary>One member of a group.</summary>
+/// <summary>Describes a member of a group.</summary>
 public sealed record PeerInfo
 {
+    /// <summary>Gets the ID of the peer.</summary>
     public required long PeerId { get; init; }
 
-    /// <summary>False: it learns, and has no vote.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the peer is a voter. If it is <see langword="false"/>, the peer is a learner.
+    /// </summary>
     public bool IsVoter { get; init; }
 
-    /// <summary>"leader", "follower", "candidate", "suspended", "quarantined", "stopped", "lost" or "unknown".</summary>
+    /// <summary>
+    /// Gets the state of the peer, which is <c>leader</c>, <c>follower</c>, <c>candidate</c>, <c>suspended</c>,
+    /// <c>quarantined</c>, <c>stopped</c>, <c>lost</c> or <c>unknown</c>.
+    /// </summary>
     public required string State { get; init; }
 
-    /// <summary>Where it is stored: a silo, or in an Orleans cluster the name of a database, from which it may run on any silo.</summary>
+    /// <summary>
+    /// Gets the server that stores the peer. In an Orleans cluster, this is the name of the peer's database, and the
+    /// peer can run on any silo.
+    /// </summary>
     public string Silo { get; init; } = "";
 
+    /// <summary>Gets the index of the last log entry that the peer has applied.</summary>
     public long AppliedIndex { get; init; }
 
+    /// <summary>Gets the index of the last entry in the peer's log.</summary>
     public long LastIndex { get; init; }
 
-    /// <summary>Why, in the last five states; otherwise empty.</summary>
+    /// <summary>
+    /// Gets the reason why the peer is suspended, quarantined, stopped, lost or in an unknown state. In other states,
+    /// the value is empty.
+    /// </summary>
     public string Detail { get; init; } = "";
 }

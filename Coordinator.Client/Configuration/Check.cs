@@ -3,10 +3,11 @@ using Google.Protobuf;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// What a transaction asks of a key. A key that doesn't exist has version and revisions 0, and its value is none: not
-/// equal, unequal, less or greater than any.
-/// </summary>
+/// <summary>Represents a condition on a key in a <see cref="ConfigTransaction"/>.</summary>
+/// <remarks>
+/// A key that does not exist has version 0 and revisions 0. It has no value, so every comparison of its value is false,
+/// including inequality.
+/// </remarks>
 public sealed class Check
 {
     private Check(Compare compare)
@@ -17,23 +18,43 @@ public sealed class Check
 
     internal Compare Compare { get; }
 
+    /// <summary>Creates a check that succeeds if a key exists.</summary>
+    /// <param name="key">The key to check.</param>
+    /// <returns>The check.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     public static Check Exists(string key) => new(new Compare { Key = key ?? "", Exists = true });
 
+    /// <summary>Creates a check that succeeds if a key does not exist.</summary>
+    /// <param name="key">The key to check.</param>
+    /// <returns>The check.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     public static Check Missing(string key) => new(new Compare { Key = key ?? "", Exists = false });
 
-    /// <summary>How often the key was put since it was created.</summary>
+    /// <summary>Starts a check of a key's version, which is the number of writes since the key was created.</summary>
+    /// <param name="key">The key to check.</param>
+    /// <returns>An object whose methods complete the comparison.</returns>
     public static CheckedNumber Version(string key) =>
         new(key, static (compare, number) => compare.Version = number);
 
-    /// <summary>The revision that created the key.</summary>
+    /// <summary>Starts a check of the revision that created a key.</summary>
+    /// <param name="key">The key to check.</param>
+    /// <returns>An object whose methods complete the comparison.</returns>
     public static CheckedNumber CreateRevision(string key) =>
         new(key, static (compare, number) => compare.CreateRevision = number);
 
-    /// <summary>The revision that last put the key.</summary>
+    /// <summary>Starts a check of the revision that last wrote a key.</summary>
+    /// <param name="key">The key to check.</param>
+    /// <returns>An object whose methods complete the comparison.</returns>
     public static CheckedNumber ModifyRevision(string key) =>
         new(key, static (compare, number) => compare.ModifyRevision = number);
 
-    /// <summary>Compared by bytes, as numbers from 0 to 255; of two that begin alike, the shorter is less.</summary>
+    /// <summary>Starts a check of a key's value.</summary>
+    /// <remarks>
+    /// Values are compared lexicographically as unsigned bytes. If one value is a prefix of the other, the shorter
+    /// value is less.
+    /// </remarks>
+    /// <param name="key">The key to check.</param>
+    /// <returns>An object whose methods complete the comparison.</returns>
     public static CheckedValue Value(string key) => new(key);
 
     internal static Check Of(string key, CompareRelation relation, long number, Action<Compare, long> set)

@@ -7,48 +7,66 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>A setting as it was read.</summary>
+/// <summary>Represents a configuration key with its value and metadata at the time it was read.</summary>
 public sealed record ConfigEntry
 {
+    /// <summary>Gets the key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Empty when only keys were asked for.</summary>
+    /// <summary>Gets the value. It is empty if the read requested only keys.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
 
-    /// <summary>As given with the put; empty if none was.</summary>
+    /// <summary>
+    /// Gets the content type that was specified when the value was written, or an empty string if none was specified.
+    /// </summary>
     public string ContentType { get; init; } = "";
 
-    /// <summary>1 when the key was created, +1 for each put since.</summary>
+    /// <summary>
+    /// Gets the version of the key. The version is 1 when the key is created and increases by 1 with each write.
+    /// </summary>
     public long Version { get; init; }
 
-    /// <summary>The revision that created the key.</summary>
+    /// <summary>Gets the revision that created the key.</summary>
     public long CreateRevision { get; init; }
 
-    /// <summary>The revision of the last put.</summary>
+    /// <summary>Gets the revision that last wrote the key.</summary>
     public long ModifyRevision { get; init; }
 
-    /// <summary>
-    /// When it was put last, by the clock of the leader's silo: for people, as clocks may be wrong. Null: before the cluster noted times.
-    /// </summary>
+    /// <summary>Gets the time of the last write, according to the clock of the leading server.</summary>
+    /// <value>
+    /// The time, or <see langword="null"/> if the key was written before the cluster recorded modification times.
+    /// </value>
+    /// <remarks>Use this value for display only, because the clock can be wrong.</remarks>
     public DateTimeOffset? ModifiedAt { get; init; }
 
-    /// <summary>The key is deleted when this session ends; null: it is bound to none.</summary>
+    /// <summary>
+    /// Gets the ID of the session that the key is bound to, or <see langword="null"/> if the key is not bound. A bound
+    /// key is deleted when its session ends.
+    /// </summary>
     public long? SessionId { get; init; }
 
-    /// <summary>Of the answer.</summary>
+    /// <summary>Gets the log position of the response that contained this entry.</summary>
     public LogPosition Position { get; init; }
 
-    /// <summary>The value as UTF-8 text; bytes that are none become U+FFFD.</summary>
+    /// <summary>Decodes the value as UTF-8 text.</summary>
+    /// <returns>The text, with invalid bytes replaced by U+FFFD.</returns>
     public string GetString() => Encoding.UTF8.GetString(Value.Span);
 
     /// <summary>Deserializes the value from JSON by using reflection.</summary>
+    /// <typeparam name="T">The type to deserialize to.</typeparam>
+    /// <param name="options">The serializer options, or <see langword="null"/> to use the defaults.</param>
+    /// <returns>The deserialized value.</returns>
     /// <exception cref="JsonException">The value is not valid JSON for <typeparamref name="T"/>.</exception>
     [RequiresUnreferencedCode(JsonReflectionMessage)]
     [RequiresDynamicCode(JsonReflectionMessage)]
     public T? GetJson<T>(JsonSerializerOptions? options = null) => JsonSerializer.Deserialize<T>(Value.Span, options);
 
     /// <summary>Deserializes the value from JSON. This overload works in trimmed and Native AOT applications.</summary>
-    /// <param name="jsonTypeInfo">The metadata of <typeparamref name="T"/>, usually from a source-generated context.</param>
+    /// <typeparam name="T">The type to deserialize to.</typeparam>
+    /// <param name="jsonTypeInfo">
+    /// The metadata of <typeparamref name="T"/>, usually from a source-generated context.
+    /// </param>
+    /// <returns>The deserialized value.</returns>
     /// <exception cref="JsonException">The value is not valid JSON for <typeparamref name="T"/>.</exception>
     [OverloadResolutionPriority(-1)] // A null argument selects the other overload.
     public T? GetJson<T>(JsonTypeInfo<T> jsonTypeInfo) => JsonSerializer.Deserialize(Value.Span, jsonTypeInfo);

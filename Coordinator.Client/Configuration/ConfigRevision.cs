@@ -1,7 +1,7 @@
 namespace Coordinator.Client;
 
-/// <summary>What became of a put.</summary>
-/// <param name="Revision">Of the group, after the change.</param>
-/// <param name="Version">Of the key: 1 for a new one, +1 for each put.</param>
-/// <param name="Group">Of the key, and so of the revision.</param>
+/// <summary>Represents the result of writing a configuration key.</summary>
+/// <param name="Revision">The revision of the group after the write.</param>
+/// <param name="Version">The version of the key, which is 1 for a new key and increases by 1 with each write.</param>
+/// <param name="Group">The group that the key and the revision belong to.</param>
 public readonly record struct ConfigRevision(long Revision, long Version, int Group = 0);

@@ -5,19 +5,24 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// A transaction that is put together, then executed: if all checks hold, the steps of Then are done, otherwise those
-/// of Else; all of them as one revision, or none. At most 128 checks and steps, of keys in one group: in a cluster of
-/// several a common namespace, such as "orders/…", sees to it; others are refused with
-/// <see cref="ErrorCode.SpansGroups"/>. Not thread-safe.
-/// </summary>
-/// <example><code>
+/// <summary>Builds and executes an atomic configuration transaction.</summary>
+/// <remarks>
+/// <para>If all checks succeed, the cluster executes the <see cref="Then"/> steps. Otherwise, it executes the
+/// <see cref="Else"/> steps. All changes are applied in one revision, or none is applied.</para>
+/// <para>A transaction can have at most 128 checks and steps, and all of its keys must be in one group. In a cluster
+/// with several groups, use a common namespace such as <c>orders/</c>. Otherwise, the transaction fails with
+/// <see cref="ErrorCode.SpansGroups"/>.</para>
+/// <para>This class is not thread-safe.</para>
+/// </remarks>
+/// <example>
+/// <code>
 /// TransactionResult result = await client.Configuration.Transaction()
 ///     .If(Check.Version("shop/stock/42").Is(3), Check.Missing("shop/orders/7"))
 ///     .Then(Step.Put("shop/stock/42", "11"), Step.Put("shop/orders/7", "1 of 42"))
 ///     .Else(Step.Get("shop/stock/42"))
 ///     .ExecuteAsync();
-/// </code></example>
+/// </code>
+/// </example>
 public class ConfigTransaction
 {
     private readonly CoordinatorConfiguration _configuration;
@@ -25,9 +30,15 @@ public class ConfigTransaction
 
     internal ConfigTransaction(CoordinatorConfiguration configuration) => _configuration = configuration;
 
+    /// <summary>Initializes a new instance of the <see cref="ConfigTransaction"/> class for mocking.</summary>
     protected ConfigTransaction() => _configuration = null!;
 
-    /// <summary>All must hold; none at all: Then is done.</summary>
+    /// <summary>
+    /// Adds checks that must all succeed for the <see cref="Then"/> steps to run. A transaction without checks always
+    /// runs those steps.
+    /// </summary>
+    /// <param name="checks">The checks to add.</param>
+    /// <returns>This transaction, so that calls can be chained.</returns>
     public ConfigTransaction If(params ReadOnlySpan<Check> checks)
     {
         foreach (Check check in checks)
@@ -35,6 +46,9 @@ public class ConfigTransaction
         return this;
     }
 
+    /// <summary>Adds steps that run if all checks succeed.</summary>
+    /// <param name="steps">The steps to add, in execution order.</param>
+    /// <returns>This transaction, so that calls can be chained.</returns>
     public ConfigTransaction Then(params ReadOnlySpan<Step> steps)
     {
         foreach (Step step in steps)
@@ -42,6 +56,9 @@ public class ConfigTransaction
         return this;
     }
 
+    /// <summary>Adds steps that run if any check fails.</summary>
+    /// <param name="steps">The steps to add, in execution order.</param>
+    /// <returns>This transaction, so that calls can be chained.</returns>
     public ConfigTransaction Else(params ReadOnlySpan<Step> steps)
     {
         foreach (Step step in steps)
@@ -49,18 +66,28 @@ public class ConfigTransaction
         return this;
     }
 
-    /// <summary>
-    /// Executes it once, however often it has to be sent; a second call is another transaction. Checks that don't hold
-    /// are no error: see <see cref="TransactionResult.Succeeded"/>.
-    /// </summary>
-    /// <exception cref="ArgumentException">It is not one that any cluster would execute.</exception>
-    /// <exception cref="CoordinatorException">It was refused, and nothing was done.</exception>
-    /// <exception cref="CoordinatorOutcomeUnknownException">It may or may not have been executed.</exception>
+    /// <summary>Executes the transaction.</summary>
+    /// <remarks>
+    /// Each call executes the transaction once, even if the client has to resend the request. A failed check is not an
+    /// error. It is reported in <see cref="TransactionResult.Succeeded"/>.
+    /// </remarks>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The transaction might still be executed.
+    /// </param>
+    /// <returns>The result of the transaction.</returns>
+    /// <exception cref="ArgumentException">The transaction is invalid.</exception>
+    /// <exception cref="CoordinatorException">
+    /// The cluster rejected the transaction, and nothing was changed.
+    /// </exception>
+    /// <exception cref="CoordinatorTimeoutException">No server responded in time, and nothing was changed.</exception>
+    /// <exception cref="CoordinatorOutcomeUnknownException">
+    /// The transaction may or may not have been executed.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<TransactionResult> ExecuteAsync(CancellationToken cancellationToken = default)
     {
         Command command = new() { Transaction = _transaction.Clone() };
-        // Its session is not known yet; whether there is one is all that matters here.
+        // The session is not known yet. Validation only needs a session to be present, so a placeholder ID is enough.
         Command checkedCommand = new() { Transaction = command.Transaction, SessionId = 1 };
         if (CommandRules.Check(checkedCommand) is { } problem)
             throw new ArgumentException($"{problem.Code}. {problem.Message}");

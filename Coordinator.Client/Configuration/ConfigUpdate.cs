@@ -3,11 +3,18 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>Everything that one revision changed among the watched keys; keys in ordinal order.</summary>
-/// <param name="Changes">Empty: a progress mark; see <see cref="WatchOptions.ReportProgress"/>.</param>
+/// <summary>Represents all changes that one revision made to the watched keys.</summary>
+/// <param name="Revision">The revision that made the changes.</param>
+/// <param name="Changes">
+/// The changes, in ordinal order of their keys. The list is empty for a progress notification (see
+/// <see cref="WatchOptions.ReportProgress"/>).
+/// </param>
 public sealed record ConfigUpdate(long Revision, IReadOnlyList<ConfigChange> Changes)
 {
-    /// <summary>As in <see cref="ConfigEntry.ModifiedAt"/>, also where it has deleted keys alone.</summary>
+    /// <summary>
+    /// Gets the time of the revision, as described for <see cref="ConfigEntry.ModifiedAt"/>. The time is also set if
+    /// the revision only deleted keys.
+    /// </summary>
     public DateTimeOffset? At { get; init; }
 
     internal static ConfigUpdate Of(StreamItem.Revision revision) => new(revision.Number, [.. revision.Events.Select(ConfigChange.Of)])
@@ -16,17 +23,22 @@ public sealed record ConfigUpdate(long Revision, IReadOnlyList<ConfigChange> Cha
     };
 }
 
-/// <summary>What a revision did to a key.</summary>
+/// <summary>Specifies how a revision changed a key.</summary>
 public enum ConfigChangeKind
 {
+    /// <summary>The key was created or updated.</summary>
     Put,
+    /// <summary>The key was deleted.</summary>
     Deleted,
 }
 
-/// <summary>A key's change.</summary>
-/// <param name="Entry">As the revision left it; null: deleted.</param>
+/// <summary>Represents a change to one configuration key.</summary>
+/// <param name="Key">The key that changed.</param>
+/// <param name="Kind">The kind of change.</param>
+/// <param name="Entry">The entry after the change, or <see langword="null"/> if the key was deleted.</param>
 /// <param name="Previous">
-/// What was there before; null if there was nothing, or <see cref="WatchOptions.WithPrevious"/> was not set.
+/// The entry before the change, or <see langword="null"/> if the key did not exist or
+/// <see cref="WatchOptions.WithPrevious"/> was not set.
 /// </param>
 public sealed record ConfigChange(string Key, ConfigChangeKind Kind, ConfigEntry? Entry, ConfigEntry? Previous)
 {

@@ -5,7 +5,6 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <content>Who runs with which settings.</content>
 public partial class CoordinatorConfiguration
 {
     internal string ClientName => _groups.Options.ClientName;
@@ -16,8 +15,8 @@ public partial class CoordinatorConfiguration
     internal async Task<int> CountGroupsAsync(CancellationToken cancellationToken) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Reports an instance, or finds those that have reported.</summary>
-    /// <param name="prefix">Whose group is asked.</param>
+    /// <summary>Sends an instance's report, or lists the instances that have reported.</summary>
+    /// <param name="prefix">The prefix that selects the group to query.</param>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<InstanceReports> AskAboutInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
     {
@@ -33,7 +32,10 @@ public partial class CoordinatorConfiguration
         return ReportsOf(((Completion.Administered)completion).Answer);
     }
 
-    /// <exception cref="CoordinatorException">It was refused; an earlier program knows nothing of instances.</exception>
+    /// <summary>Extracts the instance reports from a cluster response.</summary>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected, or the server runs an older version that does not support instance reports.
+    /// </exception>
     internal static InstanceReports ReportsOf(ClusterAnswer answer) => answer.Error == ErrorCode.Ok
         ? answer.Instances ?? throw Refusal.Of(ErrorCode.MemberNotUpgraded, "")
         : throw Refusal.Of(answer.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : answer.Error, answer.Message);

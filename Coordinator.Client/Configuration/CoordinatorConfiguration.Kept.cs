@@ -4,14 +4,20 @@ using Coordinator.Client.Machine;
 
 namespace Coordinator.Client;
 
-/// <content>Keys that last as long as the program.</content>
 public partial class CoordinatorConfiguration
 {
-    /// <summary>
-    /// Puts a key that is there as long as this program is. With <see cref="PutOptions.BindToSession"/> alone it vanishes when the session is
-    /// lost, as after an outage, though the program lives on; this one is put back then.
-    /// </summary>
-    /// <inheritdoc cref="PutAsync(string, string, PutOptions, CancellationToken)"/>
+    /// <summary>Writes a key that exists for as long as this client is running.</summary>
+    /// <remarks>
+    /// A key that is written with only <see cref="PutOptions.BindToSession"/> disappears when the session is lost, for
+    /// example after an outage, even though the process is still running. This method restores the key in that case.
+    /// </remarks>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The text to store as UTF-8.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The key might still be written.
+    /// </param>
+    /// <returns>An object that maintains the key and deletes it when disposed.</returns>
+    /// <exception cref="ArgumentException">The key is invalid, or the value exceeds 1 MiB.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<KeptKey> KeepAsync(string key, string value, CancellationToken cancellationToken = default)
     {

@@ -5,10 +5,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <content>Reads.</content>
 public partial class CoordinatorConfiguration
 {
-    /// <returns>Null if there is no such key, or was none at the revision.</returns>
+    /// <summary>Reads a configuration key.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="options">
+    /// The read options, or <see langword="null"/> for a linearizable read of the current value.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The entry, or <see langword="null"/> if the key does not exist at the requested revision.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
+    /// <exception cref="RevisionCompactedException">The requested revision has been compacted.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<ConfigEntry?> GetAsync(
         string key, ReadOptions? options = null, CancellationToken cancellationToken = default)
@@ -22,13 +29,17 @@ public partial class CoordinatorConfiguration
             : ConfigEntry.Of(answer.Entries[0], answer.Position);
     }
 
-    /// <summary>
-    /// All settings whose key begins with <paramref name="prefix"/>, in ordinal order, all of them as they were at one
-    /// revision: that of the first page, unless <paramref name="options"/> name one. Read page by page, as far as it
-    /// is enumerated.
-    /// </summary>
+    /// <summary>Lists the entries whose keys start with a prefix, in ordinal order.</summary>
+    /// <remarks>
+    /// Pages are read on demand during the enumeration. All pages are read at the same revision, which is the revision
+    /// of the first page unless <paramref name="options"/> specifies one.
+    /// </remarks>
+    /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
+    /// <param name="options">The read options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The matching entries.</returns>
     /// <exception cref="RevisionCompactedException">
-    /// While it was enumerated the revision was compacted: list again.
+    /// The revision was compacted during the enumeration. Start the listing again.
     /// </exception>
     public virtual IAsyncEnumerable<ConfigEntry> ListAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
@@ -39,7 +50,11 @@ public partial class CoordinatorConfiguration
         return new CallerEnumerable<ConfigEntry>(EntriesAsync(prefix, options, cancellationToken));
     }
 
-    /// <summary>How many keys begin with <paramref name="prefix"/>.</summary>
+    /// <summary>Counts the keys that start with a prefix.</summary>
+    /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
+    /// <param name="options">The read options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The number of matching keys.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<long> CountAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
@@ -57,28 +72,36 @@ public partial class CoordinatorConfiguration
         return (await ReadAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Count;
     }
 
-    /// <summary>
-    /// The revision that was in force at a time of day, by the clocks of the silos: to read, compare or roll back what settings were then.
-    /// </summary>
-    /// <param name="at">A time to come means now.</param>
-    /// <param name="prefix">Of the keys that it is wanted for, or one of them.</param>
-    /// <exception cref="RevisionCompactedException">What was in force then is no longer known.</exception>
-    /// <exception cref="CoordinatorException">The clocks were set back, and have shown that time twice.</exception>
+    /// <summary>Finds the revision that was current at a given time, according to the servers' clocks.</summary>
+    /// <remarks>Use the revision to read, compare or roll back to the settings of that time.</remarks>
+    /// <param name="at">The time to look up. A time in the future means now.</param>
+    /// <param name="prefix">The prefix of the keys that the revision is needed for, or one of those keys.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The revision.</returns>
+    /// <exception cref="RevisionCompactedException">The revision of that time has been compacted.</exception>
+    /// <exception cref="CoordinatorException">The time is ambiguous because the clocks were set back.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<long> FindRevisionAsync(DateTimeOffset at, string prefix = "", CancellationToken cancellationToken = default)
     {
         Keys.CheckPrefix(prefix);
         Query query = Read(options: null);
         query.FindRevision = new FindRevision { UnixMs = Math.Max(1, at.ToUnixTimeMilliseconds()), Prefix = prefix };
-        // A key by itself says its group too.
+        // The prefix can be a complete key, which also determines the group.
         Scope scope = prefix.Length == 0 ? Scope.OfPrefix(prefix) : Scope.Of(prefix);
         return (await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
-    /// <summary>
-    /// All settings whose key begins with <paramref name="prefix"/>, and the revision that they are of: what to read
-    /// before a watch that begins there.
-    /// </summary>
+    /// <summary>Reads all entries whose keys start with a prefix, together with their revision.</summary>
+    /// <remarks>
+    /// To follow later changes without a gap, start a watch at <see cref="ConfigSnapshot.NextRevision"/>.
+    /// </remarks>
+    /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
+    /// <param name="options">The read options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The snapshot.</returns>
+    /// <exception cref="RevisionCompactedException">
+    /// The revision was compacted, or a different cluster responded, before all pages were read.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<ConfigSnapshot> SnapshotAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
@@ -93,7 +116,7 @@ public partial class CoordinatorConfiguration
         await foreach ((QueryAnswer page, string clusterId) in PagesAsync(prefix, options, cancellationToken).ConfigureAwait(false))
         {
             if (revision != 0 && clusterId != cluster)
-                throw new RevisionCompactedException(0, $"{ErrorCode.Compacted}. Another cluster answers in the middle of the listing: list again.");
+                throw new RevisionCompactedException(0, $"{ErrorCode.Compacted}. A different cluster responded during the listing. Start the listing again.");
             cluster = clusterId;
             position = LogPosition.Of(page.Position);
             if (revision == 0)
@@ -140,7 +163,9 @@ public partial class CoordinatorConfiguration
         while (page.More && page.Entries.Count > 0);
     }
 
-    /// <summary>As <see cref="GetAsync"/>, and never refused for want of room among the application's own requests.</summary>
+    /// <summary>
+    /// Reads a key like <see cref="GetAsync"/>, but is exempt from the client's limit on open requests.
+    /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask))]
     internal async Task ProbeAsync(string key, ReadOptions options, CancellationToken cancellationToken)
     {

@@ -5,22 +5,28 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <content>Watches.</content>
 public partial class CoordinatorConfiguration
 {
-    /// <summary>
-    /// The changes of one key as they happen, one update a revision, in order; none is missing and none comes twice,
-    /// whatever becomes of connections and silos. Begins when it is enumerated, and goes on until
-    /// <paramref name="cancellationToken"/> ends it, the enumerator is disposed or the client is. While the cluster
-    /// can't be reached it waits, for as long as it takes. Its consumer may take its time: only what was compacted
-    /// before it asked again is lost, and then it is told.
-    /// </summary>
+    /// <summary>Watches one key for changes.</summary>
+    /// <remarks>
+    /// <para>The watch returns one update for each revision, in order. No update is lost or duplicated when a
+    /// connection or server fails. While the cluster is unreachable, the watch waits without limit.</para>
+    /// <para>The watch starts when it is enumerated. It ends when <paramref name="cancellationToken"/> is canceled, or
+    /// when the enumerator or the client is disposed. A slow consumer misses changes only if they are compacted before
+    /// it requests them, and it then gets an exception.</para>
+    /// </remarks>
+    /// <param name="key">The key to watch.</param>
+    /// <param name="options">The watch options, or <see langword="null"/> to watch from the current revision.</param>
+    /// <param name="cancellationToken">A token that ends the watch.</param>
+    /// <returns>The stream of updates.</returns>
     /// <exception cref="RevisionCompactedException">
-    /// What comes next is no longer kept: read anew, and watch from there; see <see cref="SnapshotAsync"/>.
+    /// The next revision has been compacted. Call <see cref="SnapshotAsync"/> and watch from the snapshot's next
+    /// revision.
     /// </exception>
     /// <exception cref="CoordinatorException">
-    /// With the code RevisionInFuture: <see cref="WatchOptions.FromRevision"/> is beyond what the cluster has reached.
-    /// RolledBack: a database went back in time; what was told may be gone, read anew. TooManyWatches: end others.
+    /// The code is <c>RevisionInFuture</c> if <see cref="WatchOptions.FromRevision"/> is ahead of the cluster. It is
+    /// <c>RolledBack</c> if a database was rolled back, in which case reported changes might be lost and you must read
+    /// the data again. It is <c>TooManyWatches</c> if other watches must be ended first.
     /// </exception>
     public virtual IAsyncEnumerable<ConfigUpdate> WatchAsync(
         string key, WatchOptions? options = null, CancellationToken cancellationToken = default)
@@ -29,9 +35,10 @@ public partial class CoordinatorConfiguration
         return Updates(new WatchConfig { Key = key }, Scope.Of(key), Checked(options), cancellationToken);
     }
 
-    /// <summary>
-    /// As <see cref="WatchAsync"/>, of all keys that begin with <paramref name="prefix"/>; empty: of all keys.
-    /// </summary>
+    /// <summary>Watches all keys that start with a prefix for changes.</summary>
+    /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
+    /// <param name="options">The watch options, or <see langword="null"/> to watch from the current revision.</param>
+    /// <param name="cancellationToken">A token that ends the watch.</param>
     /// <inheritdoc cref="WatchAsync"/>
     public virtual IAsyncEnumerable<ConfigUpdate> WatchPrefixAsync(
         string prefix, WatchOptions? options = null, CancellationToken cancellationToken = default)

@@ -9,31 +9,48 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Settings: values of up to 1 MiB under keys such as "app/setting", with their history. All members throw
-/// <see cref="CoordinatorTimeoutException"/> if the cluster doesn't answer and nothing was changed,
-/// <see cref="CoordinatorOutcomeUnknownException"/> if a write may have happened,
-/// <see cref="RevisionCompactedException"/> if a revision is no longer kept, and <see cref="CoordinatorException"/> for
-/// any other refusal. Writes are sent again when a connection is lost, and done once. In a cluster of several groups each
-/// has revisions of its own, so that what goes by revisions has to be in one group: a prefix without a whole namespace,
-/// such as "ord", is refused there with <see cref="ErrorCode.SpansGroups"/>; "orders/" is not.
+/// Reads, writes and watches configuration, which consists of versioned values of up to 1 MiB under keys such as
+/// <c>app/setting</c>.
 /// </summary>
+/// <remarks>
+/// <para>All methods throw <see cref="CoordinatorTimeoutException"/> if the cluster does not respond and nothing was
+/// changed, <see cref="CoordinatorOutcomeUnknownException"/> if a write might have been applied,
+/// <see cref="RevisionCompactedException"/> if a revision has been compacted, and <see cref="CoordinatorException"/> if
+/// the request is rejected for any other reason. The client resends a write after a lost connection, and the cluster
+/// applies it only once.</para>
+/// <para>Each group of a cluster has its own revisions, so an operation that depends on revisions must stay within one
+/// group. In a cluster with several groups, a prefix must therefore include a complete namespace. For example,
+/// <c>orders/</c> is accepted, but <c>ord</c> is rejected with <see cref="ErrorCode.SpansGroups"/>.</para>
+/// </remarks>
 public partial class CoordinatorConfiguration
 {
     private readonly ClientGroups _groups;
 
     internal CoordinatorConfiguration(ClientGroups groups) => _groups = groups;
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorConfiguration"/> class for mocking.</summary>
     protected CoordinatorConfiguration() => _groups = null!;
 
-    /// <summary>Stores text, as UTF-8.</summary>
-    /// <exception cref="ConditionFailedException">The key is not as <paramref name="options"/> expect it.</exception>
-    /// <param name="cancellationToken">Ends the wait; the write may or may not happen.</param>
+    /// <summary>Writes text to a key as UTF-8.</summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The value to store.</param>
+    /// <param name="options">
+    /// The conditions and metadata of the write, or <see langword="null"/> to write unconditionally.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The write might still be applied.
+    /// </param>
+    /// <returns>The new revision of the group and the new version of the key.</returns>
+    /// <exception cref="ArgumentException">The key or the options are invalid, or the value exceeds 1 MiB.</exception>
+    /// <exception cref="ConditionFailedException">
+    /// The key does not meet the conditions in <paramref name="options"/>.
+    /// </exception>
     public virtual Task<ConfigRevision> PutAsync(
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         PutAsync(key, Keys.Utf8(value), WithContentType(options, Keys.PlainText), cancellationToken);
 
-    /// <summary>Stores <paramref name="value"/>, which is copied.</summary>
-    /// <inheritdoc cref="PutAsync(string, string, PutOptions, CancellationToken)"/>
+    /// <summary>Writes a copy of the specified bytes to a key.</summary>
+    /// <inheritdoc cref="PutAsync(string,string,PutOptions,CancellationToken)"/>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<ConfigRevision> PutAsync(
         string key, ReadOnlyMemory<byte> value, PutOptions? options = null,
@@ -46,16 +63,37 @@ public partial class CoordinatorConfiguration
         return new ConfigRevision(answer.Result.Revision, answer.Result.Version, answer.Position?.Group ?? 0);
     }
 
-    /// <summary>Stores <paramref name="value"/> as JSON. This overload works in trimmed and Native AOT applications.</summary>
-    /// <param name="jsonTypeInfo">The metadata of <typeparamref name="T"/>, usually from a source-generated context.</param>
-    /// <inheritdoc cref="PutAsync(string, string, PutOptions, CancellationToken)"/>
+    /// <summary>Writes a value to a key as JSON. This overload works in trimmed and Native AOT applications.</summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The value to serialize.</param>
+    /// <param name="jsonTypeInfo">
+    /// The metadata of <typeparamref name="T"/>, usually from a source-generated context.
+    /// </param>
+    /// <param name="options">
+    /// The conditions and metadata of the write, or <see langword="null"/> to write unconditionally.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The write might still be applied.
+    /// </param>
+    /// <inheritdoc cref="PutAsync(string,string,PutOptions,CancellationToken)"/>
     [OverloadResolutionPriority(-1)] // A null argument selects the other overload.
     public virtual Task<ConfigRevision> PutJsonAsync<T>(
         string key, T value, JsonTypeInfo<T> jsonTypeInfo, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         PutAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, jsonTypeInfo), WithContentType(options, "application/json"), cancellationToken);
 
-    /// <summary>Stores <paramref name="value"/> as JSON, which is serialized by using reflection.</summary>
-    /// <inheritdoc cref="PutAsync(string, string, PutOptions, CancellationToken)"/>
+    /// <summary>Writes a value to a key as JSON, which is serialized by using reflection.</summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The value to serialize.</param>
+    /// <param name="options">
+    /// The conditions and metadata of the write, or <see langword="null"/> to write unconditionally.
+    /// </param>
+    /// <param name="json">The serializer options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The write might still be applied.
+    /// </param>
+    /// <inheritdoc cref="PutAsync(string,string,PutOptions,CancellationToken)"/>
     [RequiresUnreferencedCode(ConfigEntry.JsonReflectionMessage)]
     [RequiresDynamicCode(ConfigEntry.JsonReflectionMessage)]
     public virtual Task<ConfigRevision> PutJsonAsync<T>(
@@ -64,9 +102,20 @@ public partial class CoordinatorConfiguration
         PutAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, json), WithContentType(options, "application/json"),
             cancellationToken);
 
-    /// <returns>False if there was no such key.</returns>
-    /// <exception cref="ConditionFailedException">The key is not as <paramref name="options"/> expect it.</exception>
-    /// <param name="cancellationToken">Ends the wait; the deletion may or may not happen.</param>
+    /// <summary>Deletes a key.</summary>
+    /// <param name="key">The key to delete.</param>
+    /// <param name="options">
+    /// The conditions of the deletion, or <see langword="null"/> to delete unconditionally.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The key might still be deleted.
+    /// </param>
+    /// <returns>
+    /// <see langword="true"/> if the key was deleted, or <see langword="false"/> if it did not exist.
+    /// </returns>
+    /// <exception cref="ConditionFailedException">
+    /// The key does not meet the conditions in <paramref name="options"/>.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> DeleteAsync(
         string key, DeleteOptions? options = null, CancellationToken cancellationToken = default)
@@ -79,14 +128,24 @@ public partial class CoordinatorConfiguration
         return answer.Result.Error == ErrorCode.Ok;
     }
 
-    /// <summary>Several checks and changes as one: see <see cref="ConfigTransaction"/>.</summary>
+    /// <summary>Creates a transaction that applies several checks and changes atomically.</summary>
+    /// <returns>An empty transaction.</returns>
     public virtual ConfigTransaction Transaction() => new(this);
 
-    /// <summary>
-    /// Forgets all revisions before <paramref name="revision"/>, whose own state can still be read. Nothing to do if
-    /// they are forgotten already. The cluster compacts by itself too: by age, number and size.
-    /// </summary>
-    /// <param name="group">Whose revision it is, such as <see cref="ConfigRevision.Group"/>; null: the only one there is.</param>
+    /// <summary>Discards the history before a revision.</summary>
+    /// <remarks>
+    /// The state at <paramref name="revision"/> remains readable. The method does nothing if the history has already
+    /// been compacted. The cluster also compacts automatically, based on the age, number and size of revisions.
+    /// </remarks>
+    /// <param name="revision">The oldest revision to retain.</param>
+    /// <param name="group">
+    /// The group that the revision belongs to, such as <see cref="ConfigRevision.Group"/>, or <see langword="null"/> if
+    /// the cluster has only one group.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The history might still be compacted.
+    /// </param>
+    /// <returns>A task that completes when the history has been compacted.</returns>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task CompactAsync(
         long revision, int? group = null, CancellationToken cancellationToken = default)
@@ -100,18 +159,23 @@ public partial class CoordinatorConfiguration
         }
         catch (RevisionCompactedException)
         {
-            // As it should be.
+            // The history is already compacted, which is the requested result.
             return;
         }
     }
 
-    /// <summary>
-    /// Makes the keys that begin with <paramref name="prefix"/> (empty: all keys) what they were at
-    /// <paramref name="revision"/>, as one new revision; keys created since are deleted. Keys bound to a session are
-    /// left alone.
-    /// </summary>
-    /// <returns>The group's revision after it.</returns>
-    /// <exception cref="RevisionCompactedException">The revision is no longer kept.</exception>
+    /// <summary>Restores the keys under a prefix to their state at an earlier revision.</summary>
+    /// <remarks>
+    /// The rollback creates one new revision. It deletes keys that were created after <paramref name="revision"/>, and
+    /// it does not change keys that are bound to a session.
+    /// </remarks>
+    /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
+    /// <param name="revision">The revision to restore.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The rollback might still be applied.
+    /// </param>
+    /// <returns>The revision of the group after the rollback.</returns>
+    /// <exception cref="RevisionCompactedException">The revision has been compacted.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<long> RollBackAsync(
         string prefix, long revision, CancellationToken cancellationToken = default)

@@ -6,9 +6,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// A key that says that this program is there, for as long as it is: <see cref="CoordinatorConfiguration.KeepAsync"/>. It is bound to the
-/// client's session, and put back when that was lost and the program lives on. Dispose it to delete the key.
+/// Maintains a key that signals that this process is running. Use <see cref="CoordinatorConfiguration.KeepAsync"/> to
+/// create one.
 /// </summary>
+/// <remarks>
+/// The key is bound to the client's session and is restored if that session is lost. Dispose this object to delete the
+/// key.
+/// </remarks>
 public sealed class KeptKey : IAsyncDisposable, IDisposable
 {
     private readonly CoordinatorConfiguration _configuration;
@@ -19,19 +23,31 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     private long _revision;
     private volatile bool _isGivenUp;
 
-    /// <param name="session">The client's own, to which it binds keys; null: it has none.</param>
+    /// <summary>Initializes the instance and starts maintaining the key.</summary>
+    /// <param name="session">
+    /// Returns the ID of the client's session that keys are bound to, or <see langword="null"/> if the client has no
+    /// session.
+    /// </param>
     internal KeptKey(CoordinatorConfiguration configuration, Func<long?> session, TimeProvider time, string key, string value, long revision)
     {
         (_configuration, _session, _time, Key, _value, _revision) = (configuration, session, time, key, value, revision);
         Kept = KeepAsync(_ended.Token);
     }
 
+    /// <summary>Gets the key that is maintained.</summary>
     public string Key { get; }
 
-    /// <summary>Ends with the key's <see cref="DisposeAsync"/> or the client's end; fails if the cluster refuses for good to put the key back.</summary>
+    /// <summary>
+    /// Gets a task that completes when this object or the client is disposed. The task fails if the cluster permanently
+    /// rejects restoring the key.
+    /// </summary>
     public Task Kept { get; }
 
-    /// <summary>Deletes the key, unless somebody else has changed it since. If that fails, it may be called again.</summary>
+    /// <summary>
+    /// Stops maintaining the key and deletes it, unless another writer has changed it. If the deletion fails, you can
+    /// call this method again.
+    /// </summary>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public ValueTask DisposeAsync() => new(EndAsync());
 
     /// <inheritdoc cref="CoordinatorClient.Dispose"/>
@@ -53,12 +69,13 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // It has ended with the client.
+            // The key was deleted when the client's session ended.
         }
         _isGivenUp = true;
     }
 
-    /// <returns>False: it is not as it was put last.</returns>
+    /// <summary>Deletes the key if it is still at the revision that this instance last wrote.</summary>
+    /// <returns><see langword="false"/> if the key has changed since that revision.</returns>
     private async Task<bool> TryDeleteAsync()
     {
         try
@@ -72,8 +89,11 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>A put that was never answered may have been done: then the key is this one's, at a revision that it has not heard of.</summary>
-    /// <returns>False: there is none, or it is somebody else's.</returns>
+    /// <summary>
+    /// Checks whether the key belongs to this instance, and records its revision if it does. A write without a response
+    /// might have been applied at a revision that this instance has not seen.
+    /// </summary>
+    /// <returns><see langword="false"/> if the key does not exist or belongs to another writer.</returns>
     private async Task<bool> FindOwnAsync(CancellationToken cancellationToken)
     {
         ConfigEntry? found = await _configuration.GetAsync(Key, cancellationToken: cancellationToken).ConfigureAwait(false);
@@ -85,7 +105,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
 
     private async Task KeepAsync(CancellationToken ended)
     {
-        // None of this is for whoever has asked for the key.
+        // Run the loop in the background, not as part of the caller's call.
         await Task.Yield();
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
         while (true)
@@ -95,7 +115,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                 bool hasBegun = false;
                 await foreach (ConfigUpdate update in _configuration.WatchAsync(Key, new WatchOptions { ReportProgress = true }, ended).ConfigureAwait(false))
                 {
-                    // What was before the watch has begun it doesn't tell.
+                    // The watch does not report a deletion that happened before it started.
                     if (!hasBegun || update.Changes.Any(change => change.Kind == ConfigChangeKind.Deleted))
                         await PutBackAsync(ended).ConfigureAwait(false);
                     hasBegun = true;
@@ -121,7 +141,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                 .PutAsync(Key, _value, new PutOptions { BindToSession = true, MustNotExist = true }, ended).ConfigureAwait(false);
             Volatile.Write(ref _revision, put.Revision);
         }
-        // It is still there, or somebody else's. Should that one delete it, it is put back.
+        // The key still exists, or another writer owns it. If that writer deletes the key, the watch restores it.
         catch (ConditionFailedException)
         {
             await FindOwnAsync(ended).ConfigureAwait(false);

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Client;
 
-/// <summary>What is refused before it is sent, and what text becomes.</summary>
+/// <summary>Validates configuration arguments before a request is sent, and encodes text values.</summary>
 internal static class Keys
 {
     public const string PlainText = "text/plain; charset=utf-8";
@@ -33,19 +33,19 @@ internal static class Keys
     public static void CheckGroup(int? group)
     {
         if (group < 0)
-            throw new ArgumentOutOfRangeException(nameof(group), group, "Groups count from 0.");
+            throw new ArgumentOutOfRangeException(nameof(group), group, "The group number must not be negative.");
     }
 
     public static void CheckRevision(long? revision)
     {
         if (revision < 1)
-            throw new ArgumentOutOfRangeException(nameof(revision), revision, "Revisions count from 1.");
+            throw new ArgumentOutOfRangeException(nameof(revision), revision, "The revision must be at least 1.");
     }
 
     public static void CheckPageSize(int? size)
     {
         if (size is < 1 or > Limits.PageItemsMax)
-            throw new ArgumentOutOfRangeException(nameof(size), size, $"A page has 1 to {Limits.PageItemsMax} keys.");
+            throw new ArgumentOutOfRangeException(nameof(size), size, $"The page size must be between 1 and {Limits.PageItemsMax}.");
     }
 
     public static PutConfig MakePut(string key, ReadOnlySpan<byte> value, string contentType)
@@ -56,7 +56,7 @@ internal static class Keys
         if (value.Length > Limits.ValueBytesMax)
         {
             throw new ArgumentException(
-                $"The value has {value.Length} bytes; at most {Limits.ValueBytesMax} are possible.", nameof(value));
+                $"The value is {value.Length} bytes long, which exceeds the limit of {Limits.ValueBytesMax} bytes.", nameof(value));
         }
 
         return new PutConfig { Key = key, Value = ByteString.CopyFrom(value), ContentType = contentType };

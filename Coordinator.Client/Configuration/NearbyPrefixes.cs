@@ -1,6 +1,6 @@
 namespace Coordinator.Client;
 
-/// <summary>What keys there are where a prefix has none: one that was mistyped is silent otherwise.</summary>
+/// <summary>Suggests existing prefixes when a prefix matches no keys, so that a mistyped prefix is noticed.</summary>
 internal static class NearbyPrefixes
 {
     private const int FoldersMax = 50;
@@ -8,7 +8,8 @@ internal static class NearbyPrefixes
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
-    /// <returns>A sentence for a person, such as <c>There are keys below "app/".</c></returns>
+    /// <summary>Describes the existing prefixes that are most similar to <paramref name="prefix"/>.</summary>
+    /// <returns>A sentence for the user, such as <c>Keys exist under "app/".</c></returns>
     public static async Task<string> DescribeAsync(CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -18,19 +19,19 @@ internal static class NearbyPrefixes
         {
             await FindAsync(configuration, prefix, found, limit.Token).ConfigureAwait(false);
             if (found.Count == 0)
-                return "The cluster has no keys at all.";
+                return "The cluster contains no keys.";
         }
-        // Not all keys may be listed at once: of several groups, or without the right to see them.
+        // Listing all keys fails if the cluster has several groups or the caller lacks permission.
         catch (Exception e) when (e is CoordinatorException or TimeoutException
             || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             if (found.Count == 0)
-                return "Letter case and separators count, as in \"app/\".";
+                return "Prefixes are case-sensitive and include the separator, as in \"app/\".";
         }
         string wanted = Plain(prefix);
         IEnumerable<string> nearest = found.Distinct().OrderByDescending(folder => Plain(folder) == wanted)
             .ThenByDescending(folder => Plain(folder).AsSpan().CommonPrefixLength(wanted)).Take(NamedMax);
-        return $"There are keys below {string.Join(", ", nearest.Select(folder => $"\"{folder}\""))}.";
+        return $"Keys exist under {string.Join(", ", nearest.Select(folder => $"\"{folder}\""))}.";
     }
 
     private static async Task FindAsync(
@@ -48,7 +49,8 @@ internal static class NearbyPrefixes
         {
             string folder = FolderOf(key);
             found.Add(folder);
-            // Behind all that begin so: a separator has a character after it.
+            // Skip all keys in this folder by incrementing its trailing separator, which is never the highest
+            // character.
             after = folder == key ? key : folder[..^1] + (char)(folder[^1] + 1);
         }
 

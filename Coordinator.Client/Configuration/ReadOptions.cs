@@ -1,35 +1,53 @@
 namespace Coordinator.Client;
 
-/// <summary>From where a read is answered.</summary>
+/// <summary>Specifies the consistency guarantee of a read.</summary>
 public enum ReadConsistency
 {
-    /// <summary>Reflects every write that was confirmed before the read began. Costs a round to a quorum.</summary>
+    /// <summary>
+    /// The read reflects every write that was confirmed before the read began. It requires a round trip to a quorum.
+    /// </summary>
     Linearizable,
 
     /// <summary>
-    /// What the silo itself knows, perhaps a little old, but never older than what this client has seen before;
-    /// answered also without a quorum.
+    /// The connected server responds from its local state, even without a quorum. The result can be stale, but it is
+    /// never older than data that this client has already seen.
     /// </summary>
     Serializable,
 }
 
-/// <summary>What to read, and from where.</summary>
+/// <summary>Options that control a configuration read.</summary>
 public sealed record ReadOptions
 {
-    /// <summary>What was then: a revision that is still kept. Null: what is now.</summary>
+    /// <summary>
+    /// Gets the revision to read, which must not have been compacted. The default is <see langword="null"/>, which
+    /// reads the current state.
+    /// </summary>
     public long? Revision { get; init; }
 
+    /// <summary>
+    /// Gets the consistency guarantee of the read. The default is <see cref="ReadConsistency.Linearizable"/>.
+    /// </summary>
     public ReadConsistency Consistency { get; init; }
 
-    /// <summary>Of listings: leaves the values out.</summary>
+    /// <summary>
+    /// Gets a value indicating whether a listing omits the values. The default is <see langword="false"/>.
+    /// </summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>Of listings: only keys that come after this one, in ordinal order. There need be no such key.</summary>
+    /// <summary>
+    /// Gets the key after which a listing starts, in ordinal order. The key does not have to exist. The default is
+    /// <see langword="null"/>, which starts at the first key.
+    /// </summary>
     public string? After { get; init; }
 
-    /// <summary>
-    /// Of listings: how many keys one answer of the cluster has at most, 1 to 1,000; the next ones are asked for when these are used up.
-    /// Null: as many as fit. For whoever knows that only the first few are needed.
-    /// </summary>
+    /// <summary>Gets the maximum number of keys in each page of a listing.</summary>
+    /// <value>
+    /// A number from 1 to 1,000. The default is <see langword="null"/>, which returns as many keys as fit in a
+    /// response.
+    /// </value>
+    /// <remarks>
+    /// The client requests the next page when the current page has been consumed. Set a small size if you need only the
+    /// first few keys.
+    /// </remarks>
     public int? PageSize { get; init; }
 }

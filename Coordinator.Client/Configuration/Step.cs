@@ -2,21 +2,37 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// What a transaction does. Each step sees what those before it did; a branch writes a key at most once.
-/// </summary>
+/// <summary>Represents an operation in a <see cref="ConfigTransaction"/>.</summary>
+/// <remarks>Each step sees the effects of the preceding steps. A branch can write each key at most once.</remarks>
 public sealed class Step
 {
     private Step(Contracts.ConfigOperation operation) => Operation = operation;
 
     internal Contracts.ConfigOperation Operation { get; }
 
-    /// <summary>Stores text, as UTF-8.</summary>
-    /// <param name="bindToSession">See <see cref="PutOptions.BindToSession"/>.</param>
+    /// <summary>Creates a step that writes text to a key as UTF-8.</summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="text">The text to store.</param>
+    /// <param name="contentType">The content type of the value.</param>
+    /// <param name="bindToSession">
+    /// <see langword="true"/> to delete the key when the client's session ends. See
+    /// <see cref="PutOptions.BindToSession"/>.
+    /// </param>
+    /// <returns>The step.</returns>
+    /// <exception cref="ArgumentException">The key or content type is invalid, or the value exceeds 1 MiB.</exception>
     public static Step Put(string key, string text, string contentType = Keys.PlainText, bool bindToSession = false) =>
         Put(key, Keys.Utf8(text), contentType, bindToSession);
 
-    /// <inheritdoc cref="Put(string, string, string, bool)"/>
+    /// <summary>Creates a step that writes bytes to a key.</summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The bytes to store.</param>
+    /// <param name="contentType">The content type of the value.</param>
+    /// <param name="bindToSession">
+    /// <see langword="true"/> to delete the key when the client's session ends. See
+    /// <see cref="PutOptions.BindToSession"/>.
+    /// </param>
+    /// <returns>The step.</returns>
+    /// <exception cref="ArgumentException">The key or content type is invalid, or the value exceeds 1 MiB.</exception>
     public static Step Put(
         string key, ReadOnlySpan<byte> value, string contentType = "", bool bindToSession = false)
     {
@@ -25,14 +41,20 @@ public sealed class Step
         return new Step(new Contracts.ConfigOperation { Put = put });
     }
 
-    /// <summary>Deletes nothing, and is no error, if there is no such key.</summary>
+    /// <summary>Creates a step that deletes a key. The step does nothing if the key does not exist.</summary>
+    /// <param name="key">The key to delete.</param>
+    /// <returns>The step.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     public static Step Delete(string key)
     {
         Keys.CheckKey(key);
         return new Step(new Contracts.ConfigOperation { Delete = new DeleteConfig { Key = key } });
     }
 
-    /// <summary>Deletes all keys that begin with <paramref name="prefix"/>, which may not be empty.</summary>
+    /// <summary>Creates a step that deletes all keys that start with a prefix.</summary>
+    /// <param name="prefix">The key prefix, which must not be empty.</param>
+    /// <returns>The step.</returns>
+    /// <exception cref="ArgumentException"><paramref name="prefix"/> is empty or invalid.</exception>
     public static Step DeletePrefix(string prefix)
     {
         Keys.CheckPrefix(prefix);
@@ -40,7 +62,13 @@ public sealed class Step
         return new Step(new Contracts.ConfigOperation { DeletePrefix = new DeletePrefix { Prefix = prefix } });
     }
 
-    /// <summary>Reads a key; the result's <see cref="StepResult.Entry"/> is null if there is none.</summary>
+    /// <summary>
+    /// Creates a step that reads a key into <see cref="StepResult.Entry"/>, which is <see langword="null"/> if the key
+    /// does not exist.
+    /// </summary>
+    /// <param name="key">The key to read.</param>
+    /// <returns>The step.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     public static Step Get(string key)
     {
         Keys.CheckKey(key);

@@ -3,10 +3,14 @@ using System.Text;
 
 namespace Coordinator.Client;
 
-/// <summary>Text as editors and shells save it: UTF-8 or UTF-16, with a byte-order mark or without.</summary>
+/// <summary>
+/// Decodes text files as editors and shells save them, in UTF-8 or UTF-16, with or without a byte order mark.
+/// </summary>
 internal static class TextDecoder
 {
-    /// <summary>Null: the bytes are no text in either.</summary>
+    /// <summary>
+    /// Decodes the bytes, or returns <see langword="null"/> if they are not valid UTF-8 or UTF-16 text.
+    /// </summary>
     public static string? Decode(ReadOnlySpan<byte> bytes)
     {
         (Encoding Encoding, int MarkBytes) found = bytes switch
@@ -14,7 +18,7 @@ internal static class TextDecoder
             [0xEF, 0xBB, 0xBF, ..] => (Utf8(), 3),
             [0xFF, 0xFE, ..] => (Utf16(isBigEndian: false), 2),
             [0xFE, 0xFF, ..] => (Utf16(isBigEndian: true), 2),
-            // Settings begin with a character of ASCII, and hold no NUL.
+            // Settings start with an ASCII character and contain no NUL, so a zero byte at the start indicates UTF-16.
             [not 0, 0, ..] => (Utf16(isBigEndian: false), 0),
             [0, not 0, ..] => (Utf16(isBigEndian: true), 0),
             _ => (Utf8(), 0),
@@ -30,11 +34,11 @@ internal static class TextDecoder
         }
     }
 
-    /// <summary>Editors and echo end a file with one, which nobody means.</summary>
+    /// <summary>Removes the trailing line break that editors and <c>echo</c> append to a file.</summary>
     public static string WithoutLineEnd(string text) =>
         text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : text.EndsWith('\n') ? text[..^1] : text;
 
-    /// <summary>Where the first character stands that is none in UTF-8, from line 1 on.</summary>
+    /// <summary>Returns the one-based line number of the first invalid UTF-8 sequence.</summary>
     public static int LineOfProblem(ReadOnlySpan<byte> bytes)
     {
         int line = 1;

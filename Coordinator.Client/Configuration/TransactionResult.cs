@@ -2,23 +2,33 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>What became of a transaction.</summary>
+/// <summary>Represents the result of a <see cref="ConfigTransaction"/>.</summary>
 public sealed record TransactionResult
 {
-    /// <summary>All checks held and Then was done; otherwise Else was.</summary>
+    /// <summary>
+    /// Gets a value indicating whether all checks succeeded and the <c>Then</c> steps ran. If it is
+    /// <see langword="false"/>, the <c>Else</c> steps ran.
+    /// </summary>
     public bool Succeeded { get; init; }
 
-    /// <summary>Of the group, after the transaction; one more than before if it changed anything.</summary>
+    /// <summary>
+    /// Gets the revision of the group after the transaction. The revision increases by 1 if the transaction changed
+    /// anything.
+    /// </summary>
     public long Revision { get; init; }
 
-    /// <summary>Whose revision it is.</summary>
+    /// <summary>Gets the group that <see cref="Revision"/> belongs to.</summary>
     public int Group { get; init; }
 
-    /// <summary>
-    /// One for each step of the branch that was done, in order. Null: it was done, but the connection was lost before
-    /// the answer came, and the cluster keeps only whether and at which revision. What the steps read can be read
-    /// again: <see cref="ReadOptions.Revision"/>.
-    /// </summary>
+    /// <summary>Gets the result of each step in the executed branch, in order.</summary>
+    /// <value>
+    /// The results, or <see langword="null"/> if the transaction was executed but the connection was lost before the
+    /// response arrived.
+    /// </value>
+    /// <remarks>
+    /// After a lost response, the cluster retains only the outcome and the revision. Use
+    /// <see cref="ReadOptions.Revision"/> to read the values again.
+    /// </remarks>
     public IReadOnlyList<StepResult>? Results { get; init; }
 
     internal static TransactionResult Of(Transaction transaction, CommandAnswer answer)
@@ -38,10 +48,12 @@ public sealed record TransactionResult
     }
 }
 
-/// <summary>What one step did or found.</summary>
-/// <param name="Version">Of the key that was put; otherwise 0.</param>
-/// <param name="DeletedKeys">How many keys a deletion found.</param>
-/// <param name="Entry">What a get found; null: no such key, or no get.</param>
+/// <summary>Represents the result of one transaction step.</summary>
+/// <param name="Version">The new version of the key if the step wrote it, or 0 otherwise.</param>
+/// <param name="DeletedKeys">The number of keys that the step deleted.</param>
+/// <param name="Entry">
+/// The entry that the step read, or <see langword="null"/> if the key does not exist or the step is not a read.
+/// </param>
 public sealed record StepResult(long Version, long DeletedKeys, ConfigEntry? Entry)
 {
     internal static StepResult Of(ConfigOperationResult result, Position? position) => new(

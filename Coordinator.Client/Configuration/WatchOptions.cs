@@ -1,20 +1,27 @@
 namespace Coordinator.Client;
 
-/// <summary>From where to watch, and what to be told.</summary>
+/// <summary>Options that control where a watch starts and what it reports.</summary>
 public sealed record WatchOptions
 {
-    /// <summary>
-    /// The first revision that is wanted, as long ago as it is still kept: usually one more than the last that is known.
-    /// Null: whatever is confirmed after the watch has begun.
-    /// </summary>
+    /// <summary>Gets the first revision to report, which must not have been compacted.</summary>
+    /// <value>
+    /// Usually the last known revision plus 1. The default is <see langword="null"/>, which reports the changes that
+    /// are confirmed after the watch starts.
+    /// </value>
     public long? FromRevision { get; init; }
 
-    /// <summary>Each change comes with what was there before it.</summary>
+    /// <summary>
+    /// Gets a value indicating whether each change includes the previous entry. The default is <see langword="false"/>.
+    /// </summary>
     public bool WithPrevious { get; init; }
 
     /// <summary>
-    /// Now and then an update without changes: everything up to its revision was told, or didn't concern the watch. It
-    /// says how far a watch of quiet keys has come, and the first one, that it has begun.
+    /// Gets a value indicating whether the watch periodically returns an update without changes. The default is
+    /// <see langword="false"/>.
     /// </summary>
+    /// <remarks>
+    /// Such an update confirms that all relevant changes up to its revision have been reported, which shows the
+    /// progress of a watch on keys that rarely change. The first update also signals that the watch has started.
+    /// </remarks>
     public bool ReportProgress { get; init; }
 }

@@ -2,36 +2,53 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>How to store a value.</summary>
+/// <summary>Options that control how a configuration value is written.</summary>
 public sealed record PutOptions
 {
-    /// <summary>Null: "text/plain; charset=utf-8" of text, "application/json" of JSON, none of bytes. At most 1 KiB.</summary>
+    /// <summary>Gets the content type of the value, which can be at most 1 KiB long.</summary>
+    /// <value>
+    /// The default is <see langword="null"/>, which uses <c>text/plain; charset=utf-8</c> for text,
+    /// <c>application/json</c> for JSON, and no content type for bytes.
+    /// </value>
     public string? ContentType { get; init; }
 
     /// <summary>
-    /// Only if the key is at this version: the compare and the put are one step. 0: only if there is no such key.
+    /// Gets the version that the key must have for the write to succeed. The comparison and the write are atomic.
     /// </summary>
+    /// <value>
+    /// The expected version, or 0 if the key must not exist. The default is <see langword="null"/>, which skips the
+    /// check.
+    /// </value>
     public long? ExpectedVersion { get; init; }
 
-    /// <summary>
-    /// Only if the key was last put by this revision. Unlike a version, a revision never comes again when a key is
-    /// deleted and created anew. 0: only if there is no such key.
-    /// </summary>
+    /// <summary>Gets the revision that must have last written the key for the write to succeed.</summary>
+    /// <value>
+    /// The expected revision, or 0 if the key must not exist. The default is <see langword="null"/>, which skips the
+    /// check.
+    /// </value>
+    /// <remarks>Unlike a version, a revision is never reused when a key is deleted and created again.</remarks>
     public long? ExpectedRevision { get; init; }
 
-    /// <summary>Only if there is no such key.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the write succeeds only if the key does not exist. The default is
+    /// <see langword="false"/>.
+    /// </summary>
     public bool MustNotExist { get; init; }
 
     /// <summary>
-    /// The key is deleted when this client's present session ends: with the client, or when the cluster has not heard
-    /// of it for a session's TTL. A later put without this sets the key free.
+    /// Gets a value indicating whether the key is deleted when the client's current session ends. The default is
+    /// <see langword="false"/>.
     /// </summary>
+    /// <remarks>
+    /// The session ends when the client is disposed, or when the cluster receives no keep-alive for the session's TTL.
+    /// A later write without this option removes the binding.
+    /// </remarks>
     public bool BindToSession { get; init; }
 
     internal void Apply(PutConfig put)
     {
         if (MustNotExist && (ExpectedVersion is > 0 || ExpectedRevision is > 0))
-            throw new ArgumentException("A key that must not exist has no version or revision to expect.");
+            throw new ArgumentException("MustNotExist cannot be combined with a positive ExpectedVersion or ExpectedRevision.");
         Expectation.Check(ExpectedVersion, ExpectedRevision);
         put.BindSession = BindToSession;
         if ((MustNotExist ? 0 : ExpectedVersion) is { } version)
@@ -41,13 +58,19 @@ public sealed record PutOptions
     }
 }
 
-/// <summary>When to delete a key.</summary>
+/// <summary>Options that make the deletion of a configuration key conditional.</summary>
 public sealed record DeleteOptions
 {
-    /// <summary>Only if the key is at this version.</summary>
+    /// <summary>
+    /// Gets the version that the key must have for the deletion to succeed. The default is <see langword="null"/>,
+    /// which skips the check.
+    /// </summary>
     public long? ExpectedVersion { get; init; }
 
-    /// <summary>Only if the key was last put by this revision.</summary>
+    /// <summary>
+    /// Gets the revision that must have last written the key for the deletion to succeed. The default is
+    /// <see langword="null"/>, which skips the check.
+    /// </summary>
     public long? ExpectedRevision { get; init; }
 
     internal void Apply(DeleteConfig delete)
@@ -65,6 +88,6 @@ internal static class Expectation
     public static void Check(long? version, long? revision)
     {
         if (version < 0 || revision < 0)
-            throw new ArgumentException("An expected version or revision may not be negative.");
+            throw new ArgumentException("ExpectedVersion and ExpectedRevision must not be negative.");
     }
 }

@@ -1,9 +1,11 @@
 namespace Coordinator.Client.Connection;
 
-/// <summary>The access token that a connection is opened with.</summary>
+/// <summary>Obtains and validates the access token for a new connection.</summary>
 internal static class AccessToken
 {
-    /// <returns>Null: none was given.</returns>
+    /// <summary>
+    /// Returns the token from the options or their token provider, or <see langword="null"/> if no token is configured.
+    /// </summary>
     public static string? Of(CoordinatorClientOptions options, CancellationToken aborted)
     {
         if (options.TokenProvider is not { } provider)
@@ -14,12 +16,15 @@ internal static class AccessToken
             : Clean(provided);
     }
 
-    /// <summary>Null: it can be sent. The message does not show it.</summary>
+    /// <summary>
+    /// Returns the reason why the token is invalid, or <see langword="null"/> if it is valid. The message never
+    /// includes the token.
+    /// </summary>
     public static string? Problem(string? token) =>
         string.IsNullOrWhiteSpace(token) ? "The access token is empty."
         : Clean(token).All(c => c is > ' ' and <= '~') ? null
-        : "The access token has a character that no token has, such as a space or a line end within it.";
+        : "The access token contains an invalid character, such as a space or a line break.";
 
-    // As it stands in a file, with a line end or a byte-order mark.
+    // A token that was read from a file can include a line break or a byte order mark.
     private static string Clean(string token) => token.Trim().Trim('\uFEFF').Trim();
 }

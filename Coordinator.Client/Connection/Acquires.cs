@@ -4,13 +4,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>Acquires as the public classes make them: arguments are checked here, and nothing that is lost is handed out.</summary>
+/// <summary>
+/// Implements acquires for the public API. It validates the arguments and never returns a grant that is known to be
+/// lost.
+/// </summary>
 internal static class Acquires
 {
     // One grant can expire during a pause of the process. Several in a row show that MaxHold is too short.
     private const int MaxExpiredGrants = 3;
 
-    /// <returns>Null when the wait is over.</returns>
+    /// <summary>Acquires the requested grant.</summary>
+    /// <returns>The grant, or <see langword="null"/> if the wait timed out.</returns>
     public static Task<Holding?> TryAcquireAsync(
         this ClientGroups groups, AcquireRequest request, TimeSpan wait, CancellationToken cancellationToken) =>
         ClientMetrics.MeasureWaitAsync(request.Kind, ClientMetrics.Now(), UntilHeldAsync(groups, request, wait, cancellationToken));
@@ -29,7 +33,7 @@ internal static class Acquires
             Completion completion = await RunAsync(groups, new AcquireOperation(request, remaining), scope, cancellationToken).ConfigureAwait(false);
             if (completion is not Completion.Acquired { Holding: var holding })
                 return null;
-            // This process may have been stopped between the grant and here: what is lost is not handed out.
+            // The process might have been paused since the grant. Never return a grant that is already lost.
             if (!((LossMonitor)holding.Monitor!).IsKnownLost())
                 return holding;
             if (request.MaxHold > TimeSpan.Zero && grants == MaxExpiredGrants)
@@ -53,7 +57,8 @@ internal static class Acquires
         {
             return await groups.RunAsync(acquire, scope, cancellationToken).ConfigureAwait(false);
         }
-        // Valid by this client's rules: a silo that finds it invalid runs a program that doesn't know it.
+        // The request passed the client's validation, so a server that finds it invalid runs a version without this
+        // feature.
         catch (CoordinatorException e) when (e.Code == ErrorCode.InvalidRequest && acquire.Request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null })
         {
             throw Refusal.Of(ErrorCode.MemberNotUpgraded, "");
@@ -63,7 +68,7 @@ internal static class Acquires
     public static void CheckWait(TimeSpan wait)
     {
         if (wait != Timeout.InfiniteTimeSpan && (wait < TimeSpan.Zero || wait > Limits.WaitMax))
-            throw new ArgumentOutOfRangeException(nameof(wait), wait, $"A wait is from 0 to {Limits.WaitMax}, or infinite.");
+            throw new ArgumentOutOfRangeException(nameof(wait), wait, $"The wait time must be between 0 and {Limits.WaitMax}, or infinite.");
     }
 
     public static void CheckName(string name)
@@ -78,7 +83,9 @@ internal static class Acquires
             throw new ArgumentException(problem, argument);
     }
 
-    /// <summary>Within the margin for clocks that drift it would be lost as soon as it is granted.</summary>
+    /// <summary>
+    /// Rejects a maximum hold time within the clock drift margin, because such a grant would be lost immediately.
+    /// </summary>
     private static void CheckMaxHold(TimeSpan maxHold, CoordinatorClientOptions options)
     {
         TimeSpan margin = options.DriftMargin / (1 - options.DriftMarginRatio);
@@ -86,11 +93,11 @@ internal static class Acquires
         if (maxHold > TimeSpan.Zero && maxHold < least)
         {
             throw new ArgumentException(
-                $"{nameof(AcquireOptions.MaxHold)} is {maxHold}, and has to be {least} or more: the drift margin is taken off it.");
+                $"{nameof(AcquireOptions.MaxHold)} is {maxHold}, but must be at least {least} because the drift margin is subtracted from it.");
         }
     }
 
-    // The same rules as the cluster's: what it would refuse whatever its state is the caller's mistake.
+    // Applies the cluster's validation rules. A request that the cluster would reject in any state is a caller error.
     private static void Check(AcquireRequest request, TimeSpan wait)
     {
         foreach (string name in request.Names)
@@ -101,7 +108,7 @@ internal static class Acquires
         if (request.IsKept && !canBeKept)
         {
             throw new ArgumentException(
-                "KeepAfterRelease is for a single exclusive lock, without MaxHold, IsReentrant or RefusesDeadlock.", nameof(request));
+                "KeepAfterRelease requires a single exclusive lock and cannot be combined with MaxHold, IsReentrant or RefusesDeadlock.", nameof(request));
         }
         Command command = new() { SessionId = 1, RequestId = 1, AcquireLock = request.ToAcquireLock(0, isUpgrade: false) };
         if (CommandRules.Check(command) is { } wrong)

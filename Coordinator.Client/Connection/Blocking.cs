@@ -1,12 +1,15 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Disposing for whoever can't await it, such as a container that is disposed of synchronously. Invariant: it ends in bounded
-/// time, whatever the caller's context, the thread pool and the cluster do.
+/// Disposes an object synchronously for callers that cannot await, such as a service container. The call returns in
+/// bounded time, regardless of the synchronization context, the thread pool and the cluster.
 /// </summary>
 internal static class Blocking
 {
-    /// <summary>More than a client takes when the cluster can't be reached. What isn't done by then goes on by itself.</summary>
+    /// <summary>
+    /// The maximum time to block, which exceeds the time that a client needs to close when the cluster is unreachable.
+    /// Unfinished work continues in the background.
+    /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     public static void Dispose(IAsyncDisposable disposed)
@@ -15,7 +18,7 @@ internal static class Blocking
         Task ending;
         try
         {
-            // A class that derives from the client's may await in it, and this thread is the one that it would wait for.
+            // A derived class might await in DisposeAsync. Its continuation must not be posted to this blocked thread.
             SynchronizationContext.SetSynchronizationContext(null);
             ending = disposed.DisposeAsync().AsTask();
         }

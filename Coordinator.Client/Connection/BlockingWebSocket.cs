@@ -8,13 +8,13 @@ using System.Text;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The client's end of a WebSocket (RFC 6455) over a stream whose reads and writes block. The runtime's own one would answer
-/// pings, and wait for its turn to write, on the thread pool. Invariant: only the sending thread writes.
+/// The client side of a WebSocket (RFC 6455) over a blocking stream. The runtime's WebSocket is not used because it
+/// needs the thread pool to respond to pings and to serialize writes. Invariant: only the sending thread writes.
 /// </summary>
-/// <param name="pending">Read after the handshake's end already.</param>
-/// <param name="pingInterval">See <see cref="SignsOfLife"/>.</param>
-/// <param name="pingTimeout">See <see cref="SignsOfLife"/>.</param>
-/// <param name="wake">Makes the sending thread call <see cref="Tend"/>.</param>
+/// <param name="pending">The bytes that were already read after the end of the handshake.</param>
+/// <param name="pingInterval">The ping interval for <see cref="SignsOfLife"/>.</param>
+/// <param name="pingTimeout">The ping timeout for <see cref="SignsOfLife"/>.</param>
+/// <param name="wake">Wakes the sending thread so that it calls <see cref="Tend"/>.</param>
 internal sealed class BlockingWebSocket(
     Stream stream, ReadOnlySpan<byte> pending, TimeSpan pingInterval, TimeSpan pingTimeout, Action wake, Action abort)
     : IMessageSocket
@@ -23,7 +23,10 @@ internal sealed class BlockingWebSocket(
     private const byte Final = 0x80;
     private const byte Masked = 0x80;
 
-    /// <summary>A message that takes so long had to wait until the other end took what was sent before it.</summary>
+    /// <summary>
+    /// A write that takes longer than this was blocked until the server read earlier data, which shows that the server
+    /// is alive.
+    /// </summary>
     private static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(50);
 
     private readonly SignsOfLife _life = new(pingInterval, pingTimeout, Now);
@@ -61,7 +64,7 @@ internal sealed class BlockingWebSocket(
                     int room = (int)Math.Min(bytes, message.Length - length);
                     ReadExactly(message.AsSpan(length, room));
                     length += room;
-                    // What doesn't fit is too long, and nothing after it will be read.
+                    // A message that does not fit is too long, and nothing is read after it.
                     if (!isFinal && room == bytes)
                         continue;
                     end = "";
@@ -74,10 +77,10 @@ internal sealed class BlockingWebSocket(
                     ReadControl(bytes);
                     continue;
                 case OpCode.Close:
-                    end = $"The silo closed the connection: {Describe(ReadControl(bytes))}".TrimEnd();
+                    end = $"The server closed the connection: {Describe(ReadControl(bytes))}".TrimEnd();
                     return -1;
                 default:
-                    end = "The silo sent text, not frames.";
+                    end = "The server sent a text message instead of binary frames.";
                     return -1;
             }
         }
@@ -107,7 +110,7 @@ internal sealed class BlockingWebSocket(
             SendControl(OpCode.Pong, asked);
         (LifeSign sign, TimeSpan wait) = _life.Look(Now);
         if (sign == LifeSign.Dead)
-            throw new WebSocketException("The silo has shown no sign of life, though it was asked for one.");
+            throw new WebSocketException("The server did not respond to a ping.");
         if (sign != LifeSign.None)
             SendControl(sign == LifeSign.Ask ? OpCode.Ping : OpCode.Pong, []);
         return wait;
@@ -140,16 +143,16 @@ internal sealed class BlockingWebSocket(
             ReadExactly(header);
             bytes = BinaryPrimitives.ReadInt64BigEndian(header);
         }
-        // No extension was agreed on, and a server masks nothing.
+        // No extension was negotiated, and a server must not mask its frames.
         if ((first & 0x70) != 0 || (second & Masked) != 0 || bytes < 0)
-            throw new WebSocketException("The silo sent what is no WebSocket frame.");
+            throw new WebSocketException("The server sent an invalid WebSocket frame.");
         return ((OpCode)(first & 0x0F), (first & Final) != 0, bytes);
     }
 
     private byte[] ReadControl(long bytes)
     {
         if (bytes > ControlBytesMax)
-            throw new WebSocketException("The silo sent what is no WebSocket frame.");
+            throw new WebSocketException("The server sent an invalid WebSocket frame.");
         byte[] payload = new byte[bytes];
         ReadExactly(payload);
         return payload;
@@ -167,11 +170,11 @@ internal sealed class BlockingWebSocket(
                 bytes = bytes[buffered..];
                 continue;
             }
-            // What is large goes straight to its place.
+            // Large reads bypass the buffer.
             bool isLarge = bytes.Length >= _buffer.Length;
             int read = stream.Read(isLarge ? bytes : _buffer);
             if (read == 0)
-                throw new WebSocketException("The silo closed the connection without a word.");
+                throw new WebSocketException("The server closed the connection without a close handshake.");
             _life.Heard(Now);
             if (_isInMessage)
                 Moved();

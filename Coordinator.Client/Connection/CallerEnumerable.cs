@@ -2,7 +2,9 @@ using System.Runtime.CompilerServices;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>What a public method lists or streams: as <see cref="CallerTask{T}"/>, for each item.</summary>
+/// <summary>
+/// Wraps the sequence that a public method returns, so that each item is awaited through a <see cref="CallerTask{T}"/>.
+/// </summary>
 internal sealed class CallerEnumerable<T>(IAsyncEnumerable<T> items) : IAsyncEnumerable<T>
 {
     public IAsyncEnumerator<T> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>

@@ -3,9 +3,9 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Builds the task of a public async method. The method itself goes on at once on the client's own threads, so that a
-/// caller who blocks until its end needs no thread of the pool; what the caller awaits goes on elsewhere, so that no
-/// user's code ever runs on those threads.
+/// The async method builder for public client methods. The method body resumes inline on the client's own threads, so a
+/// caller that blocks on the task needs no thread pool thread. The caller's continuations run asynchronously, so user
+/// code never runs on the client's threads.
 /// </summary>
 internal struct CallerTask<T>
 {
@@ -54,7 +54,8 @@ internal struct CallerTask<T>
         _method.AwaitUnsafeOnCompleted(ref awaiter, ref stateMachine);
     }
 
-    // Before the state machine is copied to the heap with this in it, or the copy would complete another task.
+    // Must run before the state machine, which contains this builder, is copied to the heap. Otherwise the copy would
+    // complete a different task.
     private void Detach() => _caller ??= new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
 }
 

@@ -4,10 +4,10 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Reads both clocks. Where the system has a monotonic clock that goes on while the machine sleeps (Linux:
-/// CLOCK_BOOTTIME), that one; elsewhere a sleep shows on the wall clock alone (rule 13).
+/// Reads the monotonic clock and the wall clock. On Linux, the monotonic clock is <c>CLOCK_BOOTTIME</c>, which
+/// continues while the machine sleeps. On other systems, a sleep is visible only on the wall clock (rule 13).
 /// </summary>
-/// <param name="platform">Null: this machine.</param>
+/// <param name="platform">The test platform, or <see langword="null"/> for the real machine.</param>
 internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform = null)
 {
     private const int BootTime = 7;
@@ -16,15 +16,15 @@ internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform =
 
     public TimeProvider Time => time;
 
-    /// <summary>Waits, before the time goes on, for what is counted there.</summary>
+    /// <summary>The test platform, which waits for all counted work before it advances the time.</summary>
     public IClientPlatform? Platform => platform;
 
-    /// <summary>Waits by the system's clock agree with it.</summary>
+    /// <summary>Whether this is the system clock, so that operating system waits agree with it.</summary>
     public bool IsSystem => time == TimeProvider.System;
 
     public ClientInstant Now()
     {
-        // First, so that a pause between the two readings shows on the monotonic clock, which nobody doubts.
+        // Read the wall clock first, so that a pause between the two readings appears on the trusted monotonic clock.
         TimeSpan wall = time.GetUtcNow() - DateTimeOffset.UnixEpoch;
         if (!_hasBootTime || !TryReadBootTime(out TimeSpan monotonic))
             monotonic = time.GetElapsedTime(0, time.GetTimestamp());

@@ -1,22 +1,24 @@
 namespace Coordinator.Client;
 
-/// <summary>Addresses of silos as text. Invariant: what is valid here can be connected to.</summary>
+/// <summary>
+/// Parses server endpoint addresses. Every address that passes validation can be converted to a connection URI.
+/// </summary>
 internal static class ClientEndpoint
 {
     public static bool IsValid(string? text) => TryParse(text, out _);
 
-    /// <summary>Where the WebSocket of the silo at <paramref name="endpoint"/> is.</summary>
+    /// <summary>Returns the WebSocket URI of the server at <paramref name="endpoint"/>.</summary>
     public static Uri ConnectUri(string endpoint)
     {
         if (!TryParse(endpoint, out Uri? uri))
-            throw new ArgumentException($"\"{endpoint}\" is not an http or https address.", nameof(endpoint));
+            throw new ArgumentException($"The endpoint \"{endpoint}\" is not a valid http or https address.", nameof(endpoint));
         string scheme = uri.Scheme == Uri.UriSchemeHttps ? Uri.UriSchemeWss : Uri.UriSchemeWs;
         return new UriBuilder(uri) { Scheme = scheme, Path = uri.AbsolutePath.TrimEnd('/') + "/v1/connect" }.Uri;
     }
 
     /// <summary>
-    /// The address that a silo names as the leader's, or null if it is none that may be followed: a silo reached
-    /// over TLS must not send the client to one without.
+    /// Returns the leader address from a server's hint, or <see langword="null"/> if the client must not follow the
+    /// hint. A server that is reached over TLS must not redirect the client to an address without TLS.
     /// </summary>
     public static string? Hinted(string hint, string current)
     {

@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// What the environment says of a cluster, for programs that people start at a shell. The token is there and not among the
-/// arguments: whoever lists the machine's processes sees those.
+/// Reads client options from environment variables, for command-line programs. The token is not passed as an argument
+/// because arguments are visible in the process list.
 /// </summary>
 internal static class ClientEnvironment
 {

@@ -4,9 +4,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// What the public classes call: one runtime for each group that is used, made at the first need, so that each follows
-/// its own group's leader and has a session and positions of its own. Until the cluster has said how many groups it has,
-/// all goes to the first one's, which passes on what is for others. Thread-safe.
+/// Routes calls from the public API to one lazily created runtime per group. Each runtime follows its group's leader
+/// and has its own session and log positions. Until the group count is known, all calls go to the first runtime, which
+/// forwards calls for other groups. This class is thread-safe.
 /// </summary>
 internal sealed class ClientGroups : IAsyncDisposable
 {
@@ -17,7 +17,8 @@ internal sealed class ClientGroups : IAsyncDisposable
     private ClientGroups? _beside;
     private bool _isDisposed;
 
-    /// <param name="count">0: not known yet.</param>
+    /// <summary>Creates the router without connecting.</summary>
+    /// <param name="count">The number of groups, or 0 if it is not known yet.</param>
     public ClientGroups(CoordinatorClientOptions options, int count = 0)
     {
         Options = options;
@@ -30,10 +31,10 @@ internal sealed class ClientGroups : IAsyncDisposable
 
     public ClientClock Clock { get; }
 
-    /// <summary>How many the cluster has; 0: not known yet.</summary>
+    /// <summary>The number of groups in the cluster, or 0 if it is not known yet.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>Waits for a silo to say so, as long as any request would.</summary>
+    /// <summary>Returns the number of groups, waiting up to the request timeout for a server to report it.</summary>
     public async Task<int> CountAsync(CancellationToken cancellationToken)
     {
         if (Count is > 0 and var known)
@@ -43,12 +44,12 @@ internal sealed class ClientGroups : IAsyncDisposable
         return ((Completion.Greeted)completion).Groups;
     }
 
-    /// <summary>The group of all that is used here from now on.</summary>
+    /// <summary>Restricts all later calls to <paramref name="group"/>.</summary>
     public void KeepTo(int group) => _only = group;
 
     /// <summary>
-    /// For what a session can't hold beside its other holdings: sessions of their own, on connections of their own, made at the
-    /// first need. A session that somebody has created has none beside it.
+    /// A lazily created secondary set of sessions and connections, for grants that cannot share a session with the
+    /// client's other grants. An explicitly created session has no secondary set and returns itself.
     /// </summary>
     public ClientGroups Beside
     {
@@ -65,8 +66,8 @@ internal sealed class ClientGroups : IAsyncDisposable
     }
 
     /// <summary>
-    /// Keeps a lock that is held in <see cref="Beside"/> from being released while a write that was given up can still be
-    /// applied (rule 30). The loop calls this before it completes the write's caller.
+    /// Prevents a lock that is held in <see cref="Beside"/> from being released while an abandoned write can still be
+    /// applied (rule 30). The loop calls this method before it completes the write's task.
     /// </summary>
     public void ShareRevocation(int group, ClientEffect.RevocationChanged change)
     {
@@ -74,18 +75,25 @@ internal sealed class ClientGroups : IAsyncDisposable
             Volatile.Read(ref beside._runtimes).ElementAtOrDefault(group)?.Loop.Post(new LoopInput(LoopInputKind.Revocation, Revocation: change));
     }
 
-    /// <summary>Its session; null: there is none, or the group is not known yet.</summary>
+    /// <summary>
+    /// Returns the session ID for the scope's group, or <see langword="null"/> if there is no session or the group is
+    /// not known yet.
+    /// </summary>
     public long? SessionIdOf(Scope scope) =>
         scope.In(Math.Max(Count, 1)) is { } group && group < _runtimes.Length ? _runtimes[group]?.SessionId : null;
 
-    /// <summary>Of what was granted, by whom else it is held. Once something is, the groups are known.</summary>
+    /// <summary>
+    /// Returns the runtime that holds the grant for <paramref name="name"/>. The group count is always known after a
+    /// grant.
+    /// </summary>
     public ClientRuntime Of(string name) => At(GroupOf(Scope.Of(name), Count));
 
-    /// <returns>A completion that is an answer; all others become exceptions.</returns>
+    /// <summary>Runs an operation in the scope's group.</summary>
+    /// <returns>The completion if it carries a response. Other completions are thrown as exceptions.</returns>
     public Task<Completion> RunAsync(Operation operation, Scope scope, CancellationToken cancellationToken) =>
         Route(operation, scope).RunAsync(operation, cancellationToken);
 
-    /// <summary>Of what names its group itself, so that any connection will do.</summary>
+    /// <summary>Runs an operation that specifies its own group and can therefore use any connection.</summary>
     public Task<Completion> RunOnAnyAsync(Operation operation, CancellationToken cancellationToken) =>
         At(0).RunAsync(operation, cancellationToken);
 
@@ -94,14 +102,17 @@ internal sealed class ClientGroups : IAsyncDisposable
         StreamOperation stream, Scope scope, CancellationToken cancellationToken) =>
         Route(stream, scope).StreamAsync(stream, cancellationToken);
 
-    /// <summary>Null after the client's end.</summary>
+    /// <summary>
+    /// Returns the group's runtime and creates it if needed. Returns <see langword="null"/> if the client was disposed
+    /// before it was created.
+    /// </summary>
     public ClientRuntime? Find(int group)
     {
         ClientRuntime?[] runtimes = Volatile.Read(ref _runtimes);
         return Volatile.Read(ref runtimes[group]) ?? Make(group);
     }
 
-    /// <summary>The first Welcome has come; every later one says the same.</summary>
+    /// <summary>Records the group count from the first Welcome frame. Later frames report the same count.</summary>
     public void Learn(int count)
     {
         lock (_gate)
@@ -147,7 +158,7 @@ internal sealed class ClientGroups : IAsyncDisposable
         return _only is not { } only || only == group
             ? group
             : throw Refusal.Of(ErrorCode.SpansGroups,
-                $"The session is in group {only}, and what is asked for is in group {group}: create a session for its namespace.");
+                $"The session belongs to group {only}, but the request is for group {group}. Create a session for the request's namespace.");
     }
 
     private ClientRuntime At(int group) =>
@@ -159,7 +170,7 @@ internal sealed class ClientGroups : IAsyncDisposable
         {
             if (_isDisposed)
                 return _runtimes[group];
-            // The runtime is nobody's request: it must not go on in the name of the call that happened to be the first.
+            // The runtime outlives the call that creates it, so it must not capture that call's execution context.
             using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
             return _runtimes[group] ??= new ClientRuntime(this, group);
         }

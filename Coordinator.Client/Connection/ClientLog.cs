@@ -4,13 +4,20 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>Every message of the client. Invariant: an event id keeps its meaning; 4000 to 4099 are the client's.</summary>
+/// <summary>
+/// Defines all log messages of the client. Event IDs 4000 to 4099 are reserved for the client and never change their
+/// meaning.
+/// </summary>
 internal static partial class ClientLog
 {
-    /// <summary>The category of them all.</summary>
+    /// <summary>The log category of all client messages.</summary>
     public const string Category = "Coordinator.Client";
 
-    /// <param name="isWithinProcess">What becomes of the connection says nothing yet then; what is lost by it has a message of its own.</param>
+    /// <summary>Logs a client event.</summary>
+    /// <param name="isWithinProcess">
+    /// Whether the server runs in this process. Connection events are then logged at debug level, and any resulting
+    /// loss has its own message.
+    /// </param>
     public static void Write(ILogger log, int group, ClientEvent happened, bool isWithinProcess = false)
     {
         switch (happened)
@@ -22,7 +29,7 @@ internal static partial class ClientLog
                 AnotherCluster(log, endpoint, clusterId, former);
                 break;
             case ClientEvent.NotConnected(var endpoint, var reason, var isRepeated):
-                // An outage of hours is one warning an endpoint, not one an attempt.
+                // A long outage logs one warning per endpoint, not one per attempt.
                 NotConnected(log, isRepeated || isWithinProcess ? LogLevel.Debug : LogLevel.Warning, endpoint, reason);
                 break;
             case ClientEvent.NotMoved(var endpoint, var reason):
@@ -62,57 +69,57 @@ internal static partial class ClientLog
                 LeaseLost(log, isStopping ? LogLevel.Information : LogLevel.Warning, name, token, reason);
                 break;
             default:
-                throw new InvalidOperationException($"{happened} has no message.");
+                throw new InvalidOperationException($"No log message is defined for {happened}.");
         }
     }
 
-    [LoggerMessage(EventId = 4000, Message = "Connected to {Endpoint} (silo {SiloId}), for group {Group}")]
+    [LoggerMessage(EventId = 4000, Message = "Connected to {Endpoint} (server {SiloId}) for group {Group}")]
     private static partial void Connected(ILogger log, LogLevel level, int group, string endpoint, string siloId);
 
-    [LoggerMessage(EventId = 4001, Message = "No connection to {Endpoint}: {Reason}")]
+    [LoggerMessage(EventId = 4001, Message = "Not connected to {Endpoint}: {Reason}")]
     private static partial void NotConnected(ILogger log, LogLevel level, string endpoint, string reason);
 
     [LoggerMessage(4002, LogLevel.Warning,
-        "{Endpoint} belongs to cluster {ClusterId} now, and not to {Former} as before: it knows none of this client's sessions")]
+        "{Endpoint} now belongs to cluster {ClusterId} instead of {Former}. This client's sessions do not exist in that cluster")]
     private static partial void AnotherCluster(ILogger log, string endpoint, string clusterId, string former);
 
-    [LoggerMessage(4003, LogLevel.Debug, "No connection to the leader's silo {Endpoint}, so the present one stays: {Reason}")]
+    [LoggerMessage(4003, LogLevel.Debug, "Could not connect to the leader at {Endpoint}, so the current connection remains in use: {Reason}")]
     private static partial void NotMoved(ILogger log, string endpoint, string reason);
 
-    [LoggerMessage(4010, LogLevel.Information, "Session {SessionId} of group {Group} is open for {Ttl}")]
+    [LoggerMessage(4010, LogLevel.Information, "Opened session {SessionId} in group {Group} with a TTL of {Ttl}")]
     private static partial void SessionOpened(ILogger log, int group, long sessionId, TimeSpan ttl);
 
-    [LoggerMessage(4011, LogLevel.Warning, "No session in group {Group}: {Code}. {Reason}")]
+    [LoggerMessage(4011, LogLevel.Warning, "Could not open a session in group {Group}: {Code}. {Reason}")]
     private static partial void SessionRefused(ILogger log, int group, ErrorCode code, string reason);
 
-    [LoggerMessage(EventId = 4012, Message = "Session {SessionId} of group {Group} is over. {Reason}")]
+    [LoggerMessage(EventId = 4012, Message = "Session {SessionId} in group {Group} has ended. {Reason}")]
     private static partial void SessionLost(ILogger log, LogLevel level, int group, long sessionId, string reason);
 
-    [LoggerMessage(4013, LogLevel.Warning, "Session {SessionId} of group {Group} is not observed: {Code}. {Reason}")]
+    [LoggerMessage(4013, LogLevel.Warning, "Could not subscribe to notifications for session {SessionId} in group {Group}: {Code}. {Reason}")]
     private static partial void SessionNotObserved(ILogger log, int group, long sessionId, ErrorCode code, string reason);
 
-    [LoggerMessage(4014, LogLevel.Warning, "Whether session {SessionId} of group {Group} is over is asked. {Reason}")]
+    [LoggerMessage(4014, LogLevel.Warning, "Checking whether session {SessionId} in group {Group} has expired. {Reason}")]
     private static partial void SessionDoubted(ILogger log, int group, long sessionId, string reason);
 
-    [LoggerMessage(4020, LogLevel.Warning, "\"{Name}\" with token {Token} is lost. {Reason}")]
+    [LoggerMessage(4020, LogLevel.Warning, "\"{Name}\" with token {Token} was lost. {Reason}")]
     private static partial void HoldingLost(ILogger log, string name, long token, string reason);
 
-    [LoggerMessage(4021, LogLevel.Information, "The release of \"{Name}\" with token {Token} is asked for: {Reason}")]
+    [LoggerMessage(4021, LogLevel.Information, "Release of \"{Name}\" with token {Token} was requested: {Reason}")]
     private static partial void ReleaseRequested(ILogger log, string name, long token, string reason);
 
-    [LoggerMessage(4022, LogLevel.Warning, "A release was refused, and is asked for again: {Code}. {Reason}")]
+    [LoggerMessage(4022, LogLevel.Warning, "A release was rejected and will be retried: {Code}. {Reason}")]
     private static partial void ReleaseRefused(ILogger log, ErrorCode code, string reason);
 
     [LoggerMessage(4023, LogLevel.Warning,
-        "An acquire waits for \"{Name}\", which this client holds itself, with token {Token} and label \"{Label}\"")]
+        "An acquire is waiting for \"{Name}\", which this client already holds with token {Token} and label \"{Label}\"")]
     private static partial void OwnHoldingAwaited(ILogger log, string name, long token, string label);
 
-    [LoggerMessage(4024, LogLevel.Warning, "The wait for \"{Name}\" ends only if somebody lets go. {Cycle}")]
+    [LoggerMessage(4024, LogLevel.Warning, "Possible deadlock: the wait for \"{Name}\" ends only if a holder in the cycle releases its lock. {Cycle}")]
     private static partial void CycleFound(ILogger log, string name, string cycle);
 
-    [LoggerMessage(EventId = 4030, Message = "Lease \"{Name}\" with token {Token} is over. {Reason}")]
+    [LoggerMessage(EventId = 4030, Message = "Lease \"{Name}\" with token {Token} has ended. {Reason}")]
     private static partial void LeaseLost(ILogger log, LogLevel level, string name, long token, string reason);
 
-    [LoggerMessage(4090, LogLevel.Critical, "The client has stopped, by a fault of its own")]
+    [LoggerMessage(4090, LogLevel.Critical, "The client stopped because of an internal error")]
     public static partial void Faulted(ILogger log, Exception fault);
 }

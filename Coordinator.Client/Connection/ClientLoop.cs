@@ -8,11 +8,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The owner of the machine: feeds it what happened, with the time, and does what it says. Two threads of the client's own
-/// take turns at that: the loop's, which also writes to the connection, and the connection's, which reads. So nothing here
-/// needs the thread pool, which is the user's, and an answer counts at once, though the other thread should be held up.
-/// Invariant: a turn waits for no user's code, but for the log, and not for the network.
+/// Drives the <see cref="ClientMachine"/> by passing it events and the current time, and executes its effects.
 /// </summary>
+/// <remarks>
+/// Two dedicated threads take turns. The loop thread also writes to the connection, and the connection thread reads
+/// from it. The loop therefore never needs the application's thread pool, and a response takes effect immediately even
+/// if the loop thread is blocked. Invariant: a turn never waits for the network or for user code other than the logger.
+/// </remarks>
 internal sealed class ClientLoop
 {
     private static readonly TimeSpan TimerMax = TimeSpan.FromDays(1);
@@ -26,20 +28,20 @@ internal sealed class ClientLoop
     private readonly ClientMachine _machine;
     private readonly Lock _turn = new();
 
-    // Only of a clock that is not the system's.
+    // Used only with a custom TimeProvider.
     private readonly ITimer? _timer;
     private readonly HashSet<PendingCall> _calls = [];
     private readonly HashSet<LossMonitor> _monitors = [];
 
-    // Consumers for whom something may have come in this turn.
+    // Stream consumers that might have received items in this turn.
     private readonly HashSet<StreamCall> _toWake = [];
 
-    // Lost in this turn: told before anything that follows from it.
+    // Monitors that were lost in this turn. Their tokens are canceled before any later effect is executed.
     private readonly List<LossMonitor> _justLost = [];
     private readonly TaskCompletionSource _ended = new();
     private volatile SocketLink? _link;
 
-    // Being opened, to take its place.
+    // A connection that is being opened to replace the current one.
     private SocketLink? _next;
     private TimeSpan _tickAt = TimeSpan.MaxValue;
     private int _finishings;
@@ -78,13 +80,16 @@ internal sealed class ClientLoop
 
     public DialMemory Dials { get; } = new();
 
-    /// <summary>Null while there is none.</summary>
+    /// <summary>The ID of the current session, or <see langword="null"/> if there is none.</summary>
     public long? SessionId => Volatile.Read(ref _sessionId) is > 0 and var id ? id : null;
 
-    /// <summary>Ends, and never fails, after a shutdown.</summary>
+    /// <summary>A task that completes after the shutdown. It never fails.</summary>
     public Task Ended => _ended.Task;
 
-    /// <exception cref="CoordinatorException">The process may have no more threads now; another loop may be started later.</exception>
+    /// <summary>Starts the loop thread.</summary>
+    /// <exception cref="CoordinatorException">
+    /// The process cannot start another thread. A new loop can be started later.
+    /// </exception>
     public void Start()
     {
         _options.Platform?.Started(this);
@@ -102,11 +107,11 @@ internal sealed class ClientLoop
             _timer?.Dispose();
             _options.Platform?.Ended(this);
             _options.Platform?.End();
-            throw new CoordinatorException(ErrorCode.Overloaded, $"No thread could be started for the client, so nothing was sent: {e.Message}", e);
+            throw new CoordinatorException(ErrorCode.Overloaded, $"The request was not sent because the client could not start a thread: {e.Message}", e);
         }
     }
 
-    /// <summary>After the client's end its calls end at once.</summary>
+    /// <summary>Queues an input for the loop. After the client has stopped, calls complete immediately.</summary>
     public void Post(in LoopInput input)
     {
         if (DeferredPosts.TryAdd(this, input) || _inbox.Post(input))
@@ -117,27 +122,28 @@ internal sealed class ClientLoop
             WakeConsumer((StreamCall)input.Call!);
     }
 
-    /// <summary>
-    /// Ends what waits for nothing but the cluster's word that something was given back: all releases, and the client's own end.
-    /// </summary>
-    /// <param name="finishing">The last that the platform had heard of. After a later one this comes too early, and does nothing.</param>
+    /// <summary>Stops waiting for the cluster to confirm pending releases and the client's shutdown.</summary>
+    /// <param name="finishing">
+    /// The latest number passed to <see cref="IClientPlatform.Finishing"/>. The call is ignored if the loop has issued
+    /// a later number.
+    /// </param>
     public void StopWaiting(int finishing) => Post(new LoopInput(LoopInputKind.StopWaiting, Items: finishing));
 
-    /// <summary>Ends all that callers wait for, as their time-outs do.</summary>
-    /// <param name="message">The exceptions' own.</param>
+    /// <summary>Fails all pending calls as if they had timed out.</summary>
+    /// <param name="message">The message of the resulting exceptions.</param>
     public void TimeOut(string message) => Post(new LoopInput(LoopInputKind.TimeOut, Reason: message));
 
-    /// <summary>The loop's thread looks whether there is anything to do.</summary>
+    /// <summary>Wakes the loop thread to check for work.</summary>
     public void Wake() => _inbox.Signal();
 
-    /// <summary>What came in on a connection; by the thread that has read it.</summary>
+    /// <summary>Processes received frames on the thread that read them.</summary>
     public void Receive(SocketLink link, IReadOnlyList<ServerFrame> frames)
     {
         if (TakeTurn(link, frames))
             Wake();
     }
 
-    /// <summary>Works on what waits, and on what is due.</summary>
+    /// <summary>Processes queued inputs and due timers.</summary>
     public void TakeTurn()
     {
         if (TakeTurn(null, []))
@@ -150,7 +156,8 @@ internal sealed class ClientLoop
         {
             TakeTurn(null, []);
             TimeSpan idle = _link?.Write() ?? Timeout.InfiniteTimeSpan;
-            // Who stops it in another thread wakes this one after that; who stopped it here does not.
+            // Another thread that stops the loop also wakes it. A stop on this thread does not, so check before
+            // waiting.
             if (idle != TimeSpan.Zero && !_isStopped)
                 _inbox.Wait(Shorter(idle, UntilTick()));
         }
@@ -160,7 +167,8 @@ internal sealed class ClientLoop
         _options.Platform?.End();
     }
 
-    /// <returns>Whether the loop's thread has something to write, or an earlier tick than it knows of.</returns>
+    /// <summary>Runs one turn of the machine.</summary>
+    /// <returns>Whether the loop thread must wake to write frames or to schedule an earlier tick.</returns>
     private bool TakeTurn(SocketLink? link, IReadOnlyList<ServerFrame> frames)
     {
         List<(PendingCall Call, Completion Completion)> ended = [];
@@ -177,7 +185,8 @@ internal sealed class ClientLoop
                     _machine.Heard(current.Number, current.Silence, _clock.Now());
                 foreach (LoopInput input in _inbox.Take())
                 {
-                    // What came before it was passed on, or on the way.
+                    // The call was forwarded to another group's loop after this input was posted, so forward the input
+                    // too.
                     if (input.Call?.PassedOnTo is { } other && other != this)
                     {
                         other.Post(input);
@@ -193,7 +202,7 @@ internal sealed class ClientLoop
                 Execute(ended);
                 isLoopNeeded = ArmTick() || _hasSent || _isStopped;
             }
-            // A broken invariant: whoever holds something must hear of it, whatever it was.
+            // An invariant is broken. Whatever the cause, every holder must be notified that its grant is lost.
             catch (Exception e)
             {
                 _isStopped = isLoopNeeded = true;
@@ -203,7 +212,7 @@ internal sealed class ClientLoop
             toWake = _toWake.Count == 0 ? [] : [.. _toWake];
             _toWake.Clear();
         }
-        // Outside of the turn: what goes on here is the client's own code, but there may be much of it.
+        // Complete the calls outside the turn lock. Their continuations are client code, but they can take a while.
         bool holds = DeferredPosts.Begin();
         foreach ((PendingCall call, Completion completion) in ended)
             call.End(completion);
@@ -261,7 +270,8 @@ internal sealed class ClientLoop
                 _machine.OnForeignRevocation(input.Revocation!, now);
                 break;
             case LoopInputKind.Shutdown:
-                // Here and not by the caller: a platform that came to rest in between would end a wait that has not begun.
+                // Report this here and not in the caller. Otherwise the test platform could become idle in between and
+                // end a wait that has not started.
                 _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Shutdown(now);
                 break;
@@ -278,7 +288,10 @@ internal sealed class ClientLoop
         }
     }
 
-    /// <summary>The next try would end in the same way: whoever has sent nothing yet is told at once.</summary>
+    /// <summary>
+    /// Immediately fails all calls that have not been sent yet, because the next connection attempt would fail in the
+    /// same way.
+    /// </summary>
     private void RefuseUnsent(ErrorCode code, string reason, ClientInstant now)
     {
         foreach (PendingCall call in _calls.ToArray())
@@ -375,7 +388,7 @@ internal sealed class ClientLoop
         _justLost.Add(monitor);
     }
 
-    /// <summary>Ends when all tokens say so.</summary>
+    /// <summary>Waits until the tokens of all monitors that were lost in this turn are canceled.</summary>
     private void TellLosses()
     {
         foreach (LossMonitor monitor in _justLost)
@@ -400,7 +413,7 @@ internal sealed class ClientLoop
         ended.Add((call, completion));
     }
 
-    /// <summary>To its group, in the order in which they were submitted here.</summary>
+    /// <summary>Forwards a call to the loop of its group, preserving the submission order.</summary>
     private void PassOn(PendingCall call, Scope scope, List<(PendingCall Call, Completion Completion)> ended)
     {
         if (scope.In(_groups.Count) is not { } group)
@@ -414,7 +427,7 @@ internal sealed class ClientLoop
         {
             loop = _groups.Find(group)?.Loop;
         }
-        // This one call's trouble: the next may find a thread for the group.
+        // Fail only this call. The next call might be able to start the group's thread.
         catch (CoordinatorException e)
         {
             ended.Add((call, new Completion.Refused(e.Code, e.Message)));
@@ -426,7 +439,7 @@ internal sealed class ClientLoop
             return;
         }
         loop.Post(new LoopInput(LoopInputKind.Submit, call));
-        // Only now, so that nothing about the call can come there before the call itself.
+        // Set this after posting, so that no input about the call reaches the other loop before the call itself.
         call.PassedOnTo = loop;
     }
 
@@ -438,7 +451,9 @@ internal sealed class ClientLoop
         Volatile.Write(ref _sessionId, session.Id);
     }
 
-    /// <summary>After an upgrade it has one already, which its holder knows.</summary>
+    /// <summary>
+    /// Attaches a loss monitor to a grant. An upgraded grant keeps its existing monitor, which its handle references.
+    /// </summary>
     private void MonitorHolding(Holding holding)
     {
         if (holding.Monitor is LossMonitor known)
@@ -466,18 +481,19 @@ internal sealed class ClientLoop
         Interlocked.CompareExchange(ref _sessionId, 0, session.Id);
     }
 
-    /// <returns>Whether the next tick is earlier than the last one that was asked for.</returns>
+    /// <summary>Schedules the machine's next tick.</summary>
+    /// <returns>Whether the tick is earlier than the previously scheduled one.</returns>
     private bool ArmTick()
     {
         TimeSpan next = _isStopped ? TimeSpan.MaxValue : _machine.NextTick();
         bool isEarlier = next < _tickAt;
         _tickAt = next;
-        // Later ones too: the last one may have been, and nobody else wakes the loop for the next.
+        // Also rearm for a later tick. The timer might have fired already, and nothing else would wake the loop.
         _timer?.Change(Wait(next), Timeout.InfiniteTimeSpan);
         return isEarlier;
     }
 
-    /// <summary>How long the loop's thread may wait for nothing but its next tick.</summary>
+    /// <summary>Returns how long the loop thread can sleep before the next tick.</summary>
     private TimeSpan UntilTick()
     {
         lock (_turn)
@@ -489,7 +505,7 @@ internal sealed class ClientLoop
         if (until == TimeSpan.MaxValue)
             return Timeout.InfiniteTimeSpan;
         TimeSpan dueIn = until - _clock.Now().Monotonic;
-        // Timers count whole milliseconds: rounded up, or the tick comes before what it is for.
+        // Timers use whole milliseconds. Round up so that the tick does not fire before its deadline.
         return TimeSpan.FromMilliseconds(Math.Ceiling(Math.Clamp(dueIn.TotalMilliseconds, 0, TimerMax.TotalMilliseconds)));
     }
 
@@ -521,7 +537,7 @@ internal sealed class ClientLoop
         else
         {
             call.Fail(
-                new CoordinatorException(ErrorCode.Internal, "The client has stopped, by a fault of its own.", fault));
+                new CoordinatorException(ErrorCode.Internal, "The client stopped because of an internal error.", fault));
         }
     }
 
@@ -529,7 +545,7 @@ internal sealed class ClientLoop
     {
         _timer?.Dispose();
         Dials.End();
-        // The close handshake has a moment; a silo that doesn't read any more is not waited for.
+        // Allow a short time for the close handshake, but do not wait for a server that has stopped reading.
         _link?.Close(_machineOptions.SilenceMax);
         _next?.Leave();
         foreach (LoopInput input in _inbox.Close())
@@ -547,7 +563,7 @@ internal sealed class ClientLoop
         {
             write(_log);
         }
-        // A log, or whoever listens to metrics, that fails is no reason to lose a holding.
+        // A failing logger or metrics listener must not cause the loss of a grant.
         catch (Exception)
         {
             return;

@@ -1,7 +1,7 @@
 namespace Coordinator.Client;
 
 /// <summary>
-/// Among an application's services: <see cref="CoordinatorClient"/> is there only because its silo has a Coordinator, and gives way to one that
-/// the application adds itself.
+/// A marker service. It indicates that <see cref="CoordinatorClient"/> was registered only because the application's
+/// silo hosts Coordinator, so a client that the application registers explicitly replaces it.
 /// </summary>
 internal sealed class ClientOfSilo;

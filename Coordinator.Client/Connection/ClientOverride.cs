@@ -1,14 +1,17 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// How a test reaches clients that an application makes before anybody can give it options: its configuration is read in the first
-/// lines of Program.cs. Invariant: it holds for what the test itself has set off, and not for tests beside it.
+/// Lets a test configure clients that an application creates too early for options to be injected, such as a
+/// configuration source at the start of Program.cs. The override applies only to the test's own async flow, not to
+/// concurrent tests.
 /// </summary>
 internal static class ClientOverride
 {
     private static readonly AsyncLocal<Action<CoordinatorClientOptions>?> Current = new();
 
-    /// <summary>Until it is disposed, in whatever the caller calls and starts.</summary>
+    /// <summary>
+    /// Applies <paramref name="connect"/> to clients created in the caller's async flow until the result is disposed.
+    /// </summary>
     public static IDisposable Use(Action<CoordinatorClientOptions> connect)
     {
         Scope scope = new(Current.Value);
@@ -16,7 +19,9 @@ internal static class ClientOverride
         return scope;
     }
 
-    /// <summary>Last: whatever the application says, the test knows better.</summary>
+    /// <summary>
+    /// Applies the current override. Call this method last, so that the test's options replace the application's.
+    /// </summary>
     public static void Apply(CoordinatorClientOptions options) => Current.Value?.Invoke(options);
 
     private sealed class Scope(Action<CoordinatorClientOptions>? former) : IDisposable

@@ -7,7 +7,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The client of one group: hands requests to the loop and turns completions into results and exceptions. Thread-safe.
+/// The client of one group. It submits requests to the loop and converts completions into results and exceptions. This
+/// class is thread-safe.
 /// </summary>
 internal sealed class ClientRuntime : IAsyncDisposable
 {
@@ -25,18 +26,20 @@ internal sealed class ClientRuntime : IAsyncDisposable
 
     public ClientLoop Loop { get; }
 
-    /// <summary>Null: this machine.</summary>
+    /// <summary>The test platform, or <see langword="null"/> for the real machine.</summary>
     public IClientPlatform? Platform => _platform;
 
     public long? SessionId => Loop.SessionId;
 
-    /// <returns>A completion that is an answer; all others become exceptions.</returns>
+    /// <summary>Runs an operation.</summary>
+    /// <returns>The completion if it carries a response. Other completions are thrown as exceptions.</returns>
     public async Task<Completion> RunAsync(Operation operation, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         try
         {
-            // Refused here, before the inbox: a flood of calls must not pile up in it. Of acquires only the machine knows which count.
+            // Reject excess calls here so that they cannot accumulate in the inbox. The machine limits acquires itself,
+            // because only it knows which of them count.
             if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _openCallsMax && !operation.IsAlwaysLetIn)
                 throw TooMany();
             Activity? span = ClientSpans.Begin(operation);
@@ -59,8 +62,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
     }
 
     /// <summary>
-    /// What the stream delivers, until its caller cancels or the cluster ends it: then with an exception, after
-    /// everything that was delivered before. Goes on by itself over lost connections.
+    /// Returns the items of a stream and resumes automatically after a lost connection. If the caller cancels or the
+    /// cluster ends the stream, an exception is thrown after the items that were already delivered.
     /// </summary>
     public async IAsyncEnumerable<StreamItem> StreamAsync(
         StreamOperation stream, [EnumeratorCancellation] CancellationToken cancellationToken)
@@ -75,7 +78,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
             do
             {
-                // Only when the consumer is back for the next one is it done with an item; of the last one its wait tells.
+                // An item is consumed only when the consumer requests the next one. The Waits input reports the last
+                // item.
                 StreamItem? last = null;
                 while (call.TryRead(out StreamItem? item))
                 {
@@ -98,17 +102,21 @@ internal sealed class ClientRuntime : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends when the release is confirmed, or needs or gets no confirmation.</summary>
+    /// <summary>
+    /// Releases a grant. The task completes when the release is confirmed, needs no confirmation, or times out.
+    /// </summary>
     public Task ReleaseAsync(Holding holding) => FinishAsync(new ReleaseOperation(holding));
 
-    /// <summary>After its release: ends when the cluster has heard of it, or has ended the session, however long that takes.</summary>
+    /// <summary>
+    /// Waits without a timeout until the cluster has confirmed an earlier release or has ended the session.
+    /// </summary>
     public Task ReleasedAsync(Holding holding, CancellationToken cancellationToken) =>
         SubmitAsync(new ReleaseOperation(holding) { IsPatient = true }, cancellationToken);
 
     /// <inheritdoc cref="ReleaseAsync(Holding)"/>
     public Task ReleaseAsync(Lease lease) => FinishAsync(new ReleaseLeaseOperation(lease.Name, lease.Id, lease));
 
-    /// <summary>The loop tidies up after itself; this waits for it.</summary>
+    /// <summary>Requests a shutdown and waits until the loop has finished its cleanup.</summary>
     public ValueTask DisposeAsync()
     {
         Loop.Post(new LoopInput(LoopInputKind.Shutdown));
@@ -136,7 +144,9 @@ internal sealed class ClientRuntime : IAsyncDisposable
 
     private void Post(PendingCall call, LoopInput input) => (call.PassedOnTo ?? Loop).Post(input);
 
-    /// <summary>Null: no problem but an answer.</summary>
+    /// <summary>
+    /// Returns the exception for a failed completion, or <see langword="null"/> if the completion carries a response.
+    /// </summary>
     private Exception? Problem(Completion completion, CancellationToken cancellationToken) => completion switch
     {
         Completion.Cancelled => new OperationCanceledException(cancellationToken),
@@ -151,7 +161,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
     };
 
     private TooManyOpenRequestsException TooMany() =>
-        new($"This client has {_openCallsMax} open requests already.");
+        new($"The client has reached its limit of {_openCallsMax} open requests. Reduce the concurrency or increase OpenRequestsMax.");
 
     private static ObjectDisposedException Disposed() => new(nameof(CoordinatorClient));
 }

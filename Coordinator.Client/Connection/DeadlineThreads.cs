@@ -4,13 +4,15 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The process's threads that watch the deadlines of all its clients and cancel the tokens of what is lost. The thread pool
-/// would do neither in time: it is the user's, and may be full of blocking work. Usually there are two, which sleep.
-/// Invariant: whoever goes to run a token's callbacks, which are users' code and may block, leaves another thread watching.
-/// After a pause of the whole process the user's code runs on at the same moment as these threads: so there is nothing to
-/// start, and nothing to compile, between a look at the clock and the cancelling.
+/// Process-wide threads that monitor the deadlines of all clients and cancel the tokens of lost grants. The thread pool
+/// is not used because blocking application work can delay it. Usually two threads exist, and both sleep.
 /// </summary>
-/// <param name="start">Fails while the process may have no more threads.</param>
+/// <remarks>
+/// Invariant: before a thread runs token callbacks, which are user code and can block, it leaves another thread
+/// monitoring. After a process pause, user code resumes at the same moment as these threads. No thread start or JIT
+/// compilation may therefore happen between reading the clock and canceling a token.
+/// </remarks>
+/// <param name="start">Starts a thread. It throws if the process cannot start more threads.</param>
 internal sealed class DeadlineThreads(Action<Thread> start)
 {
     private static bool _isRehearsed;
@@ -18,20 +20,23 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     private readonly HashSet<LossMonitor> _watched = [];
     private readonly Queue<CancellationTokenSource> _cancelled = new();
 
-    // One watches, and the next takes over when that one has callbacks to run.
+    // One thread monitors the deadlines, and the other takes over when the first runs callbacks.
     private const int IdleThreads = 2;
 
-    // Threads that run no callbacks.
+    // The number of threads that are not running callbacks.
     private int _idle;
 
-    // One of them waits for the next deadline; and when it looks again by itself. A look goes over all that is watched, so
-    // nobody asks for one too many.
+    // Whether a thread is waiting for the next deadline, and when it next wakes. Each check scans all monitors, so
+    // unnecessary wake-ups are avoided.
     private bool _isWatched;
     private long _looksAt;
 
     public static DeadlineThreads OfProcess { get; } = new(static thread => thread.UnsafeStart());
 
-    /// <summary>Called again with each longer deadline, so that a thread that could not be started once is started then.</summary>
+    /// <summary>
+    /// Starts monitoring a deadline. This method is called again for each extension, which retries any thread start
+    /// that failed.
+    /// </summary>
     public void Watch(LossMonitor monitor)
     {
         lock (_gate)
@@ -50,7 +55,10 @@ internal sealed class DeadlineThreads(Action<Thread> start)
             _watched.Remove(monitor);
     }
 
-    /// <summary>Ends before the token is cancelled, but not long before: see <see cref="AwaitCancelled"/>.</summary>
+    /// <summary>
+    /// Schedules the cancellation of a token, which happens shortly after this method returns. See
+    /// <see cref="AwaitCancelled"/>.
+    /// </summary>
     public void Cancel(CancellationTokenSource source)
     {
         lock (_gate)
@@ -65,7 +73,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         }
     }
 
-    /// <summary>Waits until the token says that it is cancelled; its callbacks are not waited for.</summary>
+    /// <summary>Waits until the token is marked as canceled, without waiting for its callbacks.</summary>
     public static void AwaitCancelled(CancellationTokenSource source)
     {
         SpinWait spin = default;
@@ -73,7 +81,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
             spin.SpinOnce();
     }
 
-    /// <returns>False: the process may have no more threads now.</returns>
+    /// <summary>Starts another thread.</summary>
+    /// <returns><see langword="false"/> if the process cannot start more threads.</returns>
     private bool TryStart()
     {
         try
@@ -103,8 +112,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         }
     }
 
-    /// <summary>Waits for a token to cancel, or for deadlines that are due.</summary>
-    /// <returns>False: there are enough other threads.</returns>
+    /// <summary>Waits for a token to cancel or for deadlines that are due.</summary>
+    /// <returns><see langword="false"/> if this thread should exit because enough other threads are idle.</returns>
     private bool TakeWork(List<LossMonitor> due, out CancellationTokenSource? cancelled)
     {
         lock (_gate)
@@ -115,7 +124,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
                 {
                     if (_idle > 1 || TryStart())
                         break;
-                    // The last one that watches goes on with that: the callbacks are left to the pool.
+                    // The last idle thread must continue monitoring, so the callbacks run on the thread pool.
                     _ = cancelled.CancelAsync();
                     continue;
                 }
@@ -144,7 +153,9 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         }
     }
 
-    /// <summary>Loses what nobody has, in the way in which everything is lost.</summary>
+    /// <summary>
+    /// Loses a dummy grant through the normal code path, so that the path is JIT-compiled before it is needed.
+    /// </summary>
     private static void Rehearse()
     {
         ClientClock clock = new(TimeProvider.System);
@@ -152,11 +163,12 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         using LossMonitor holding = new(clock, null, session, TimeSpan.FromSeconds(1), clock, (_, _) => { });
         holding.CheckedLostToken();
         session.Extend(new SessionLifetime(clock.Now(), TimeSpan.Zero, TimeSpan.Zero));
-        // Its tokens are cancelled as the first work of these threads.
+        // Canceling the dummy tokens is the first work that these threads perform.
         session.Check();
     }
 
-    /// <returns>How long nothing else is due.</returns>
+    /// <summary>Adds the monitors that are due to <paramref name="due"/>.</summary>
+    /// <returns>The time until the next of the remaining deadlines.</returns>
     private TimeSpan FindDue(List<LossMonitor> due)
     {
         TimeSpan wait = Timeout.InfiniteTimeSpan;
@@ -168,7 +180,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
             else if (wait == Timeout.InfiniteTimeSpan || dueIn < wait)
                 wait = dueIn;
         }
-        // Whole milliseconds, rounded up, or it would wake before the deadline.
+        // Round up to whole milliseconds so that the thread does not wake before the deadline.
         return wait == Timeout.InfiniteTimeSpan ? wait : TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds));
     }
 
@@ -180,7 +192,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         {
             source.Cancel();
         }
-        // A user's callback failed, and nobody is there to be told: as with a task that nobody awaits.
+        // A user callback threw and there is no caller to notify. Report it as an unobserved task exception.
         catch (AggregateException e)
         {
             _ = Task.FromException(e);

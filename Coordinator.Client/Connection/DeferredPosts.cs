@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Keeps back what a thread posts until it has said what is to go on after the answer. A continuation that comes later than
-/// the answer would be given to the thread pool, and wait there for as long as that is full of blocked callers.
+/// Defers a thread's posts to the loop until the thread has registered its continuation. A continuation that is
+/// registered after the response arrives is queued to the thread pool, where blocked callers can delay it indefinitely.
 /// </summary>
 internal static class DeferredPosts
 {
@@ -12,10 +12,14 @@ internal static class DeferredPosts
     [ThreadStatic]
     private static bool _isHolding;
 
-    /// <returns>False: they are kept back already, and it is not for this caller to let go of them.</returns>
+    /// <summary>Starts deferring posts on this thread.</summary>
+    /// <returns>
+    /// <see langword="false"/> if posts are already deferred, in which case the caller must not call <see cref="End"/>.
+    /// </returns>
     public static bool Begin() => !_isHolding && (_isHolding = true);
 
-    /// <returns>False: nothing is kept back now.</returns>
+    /// <summary>Defers a post if this thread is deferring.</summary>
+    /// <returns><see langword="false"/> if the caller must post the input itself.</returns>
     public static bool TryAdd(ClientLoop loop, in LoopInput input)
     {
         if (!_isHolding)
@@ -29,7 +33,7 @@ internal static class DeferredPosts
         _isHolding = false;
         if (_held is not { Count: > 0 } held)
             return;
-        // What these set off on this thread may hold back again.
+        // Posting can start another deferral on this thread, which needs its own list.
         _held = null;
         foreach ((ClientLoop loop, LoopInput input) in held)
             loop.Post(input);

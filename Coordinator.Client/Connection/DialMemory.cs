@@ -3,11 +3,14 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>What a client's connections leave to the next one. Thread-safe.</summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "It holds nothing unless its wait handle is used.")]
+/// <summary>State that is shared between a client's connection attempts. This class is thread-safe.</summary>
+[SuppressMessage("Reliability", "CA1001", Justification = "The token source holds no resources unless its wait handle is used.")]
 internal sealed class DialMemory
 {
-    /// <summary>A request that hangs, as after a change of network, must not cost the session: then another one is begun.</summary>
+    /// <summary>
+    /// The time after which a new token request is started. A request that hangs, for example after a network change,
+    /// must not cause the session to expire.
+    /// </summary>
     private static readonly TimeSpan TokenPatience = TimeSpan.FromSeconds(5);
 
     private readonly OngoingWork<string?> _token = new(TokenPatience);
@@ -20,7 +23,9 @@ internal sealed class DialMemory
 
     public HostAddresses AddressesOf(string host) => _hosts.GetOrAdd(host, static name => new HostAddresses(name));
 
-    /// <summary>The client has ended: nobody needs a token any more. What the user's code does about that is not waited for.</summary>
+    /// <summary>
+    /// Cancels pending token requests when the client stops, without waiting for the token provider to react.
+    /// </summary>
     public void End() => _ = _ended.CancelAsync();
 
     private string? AskForToken(CoordinatorClientOptions options)

@@ -1,15 +1,15 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A part of a handle that nothing else refers to. If the handle is never released, because nobody received it or a <c>using</c> is
-/// missing, this is collected together with it, and has the client release what is held. Otherwise that would be held for as long
-/// as the process lives.
+/// Releases the grant of a handle that is garbage-collected without being released, for example because a <c>using</c>
+/// is missing. Only the handle references this object, so both are collected together. Without it, the grant would be
+/// held until the process exits.
 /// </summary>
 internal sealed class ForgottenHandle(ClientLoop loop, LossMonitor monitor) : IDisposable
 {
-    // By the finalizer's thread, which is the whole process's: it only leaves a note.
+    // The finalizer thread is shared by the whole process, so only post a message to the loop.
     ~ForgottenHandle() => loop.Post(new LoopInput(LoopInputKind.Forgotten, Monitor: monitor));
 
-    /// <summary>The handle was released.</summary>
+    /// <summary>Suppresses the finalizer after the handle has been released.</summary>
     public void Dispose() => GC.SuppressFinalize(this);
 }

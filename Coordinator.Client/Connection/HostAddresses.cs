@@ -3,15 +3,15 @@ using System.Net;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The addresses of a host by its name. A name server that is slow delays the first connection only, and an address that leads
-/// nowhere comes last, in whatever order the name server gives them. Thread-safe.
+/// Resolves a host name and orders its addresses for connection attempts. A slow DNS server delays only the first
+/// connection, and an unreachable address moves to the end regardless of the DNS order. This class is thread-safe.
 /// </summary>
 internal sealed class HostAddresses(Func<IPAddress[]> resolve)
 {
     private readonly OngoingWork<IPAddress[]> _lookup = new(TimeSpan.FromSeconds(30));
     private readonly Lock _gate = new();
 
-    // Those that were tried first, and have not served since: when, in tries.
+    // Addresses that were tried first and have not worked since, each with the number of that attempt.
     private readonly Dictionary<IPAddress, long> _tried = [];
     private volatile IPAddress[]? _known;
     private IPAddress? _serving;
@@ -21,7 +21,9 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
     {
     }
 
-    /// <summary>Where the next connection begins; null: where none has served.</summary>
+    /// <summary>
+    /// The address that the next connection tries first, or <see langword="null"/> if no address is known to work.
+    /// </summary>
     public IPAddress? Serving
     {
         get
@@ -31,10 +33,13 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
         }
     }
 
-    /// <summary>In the order in which to try them: the one that serves, those not tried yet, and then the others, the latest last.</summary>
+    /// <summary>
+    /// Returns the addresses in the order to try them. The working address is first, followed by untried addresses and
+    /// then by failed addresses, with the most recent failure last.
+    /// </summary>
     public IPAddress[] Next(CancellationToken aborted)
     {
-        // An earlier connection has waited in vain for the name server.
+        // If an earlier connection's DNS lookup is still pending, use the cached addresses.
         IPAddress[] found = _known is { } known && _lookup.IsUnderWay ? known : _lookup.Get(Resolve, aborted);
         lock (_gate)
         {
@@ -48,7 +53,9 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
         }
     }
 
-    /// <summary>The next connection begins there too, unless it <see cref="Fails"/>.</summary>
+    /// <summary>
+    /// Records a working address. The next connection tries it first unless <see cref="Fails"/> is called.
+    /// </summary>
     public void Serves(EndPoint? end)
     {
         if (AddressOf(end) is not { } address)
@@ -60,7 +67,7 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
         }
     }
 
-    /// <summary>The address that serves turned out to be of no use.</summary>
+    /// <summary>Records that the working address has failed.</summary>
     public void Fails()
     {
         lock (_gate)

@@ -1,26 +1,31 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The platform that a client runs on, where that is a test's: it has a network of its own, and a time that goes on only when
-/// the client's threads have nothing left to do. Invariant: whoever gives one of them something to do counts it before its own
-/// work ends, so that a count of zero is rest. Thread-safe.
+/// A test platform for a client, with its own network and a clock that advances only when the client's threads are
+/// idle. Invariant: code that gives a thread work counts that work before its own work ends, so a count of zero means
+/// that the client is idle. Implementations are thread-safe.
 /// </summary>
 internal interface IClientPlatform
 {
-    /// <summary>As long as it is paused or cut off: what a client asks for now has no answer before a later step of the test.</summary>
+    /// <summary>
+    /// Whether the platform is paused or partitioned, so that a request gets no response until a later step of the
+    /// test.
+    /// </summary>
     bool HearsNothing { get; }
 
-    /// <summary>Opens a connection at once.</summary>
-    /// <exception cref="IOException">Nobody is reached.</exception>
+    /// <summary>Opens a connection synchronously.</summary>
+    /// <exception cref="IOException">The server is unreachable.</exception>
     IMessageSocket Connect(Uri silo);
 
-    /// <summary>One thing more that a thread of the client has to do.</summary>
+    /// <summary>Counts one more unit of pending work for a client thread.</summary>
     void Begin();
 
-    /// <summary>As <see cref="Begin"/>, of a token that a thread of the whole process is about to cancel.</summary>
+    /// <summary>
+    /// Counts pending work like <see cref="Begin"/>, for a token that a process-wide thread is about to cancel.
+    /// </summary>
     void BeginCancelling(CancellationToken token);
 
-    /// <summary>It is done.</summary>
+    /// <summary>Marks one unit of work as complete.</summary>
     void End();
 
     void Started(ClientLoop loop);
@@ -28,9 +33,10 @@ internal interface IClientPlatform
     void Ended(ClientLoop loop);
 
     /// <summary>
-    /// The client has begun to give something back, or to end. Should it still wait when all of it is at rest, then for nothing
-    /// but time, and <see cref="ClientLoop.StopWaiting"/> ends that: at the end of a test nobody advances it any more.
+    /// Reports that the client has started a release or its shutdown. If the client is still waiting when it becomes
+    /// idle, it is waiting only for time to pass. The platform then calls <see cref="ClientLoop.StopWaiting"/>, because
+    /// time no longer advances at the end of a test.
     /// </summary>
-    /// <param name="number">Counts these calls of the loop.</param>
+    /// <param name="number">The sequence number of this call within the loop.</param>
     void Finishing(ClientLoop loop, int number);
 }

@@ -1,32 +1,38 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A WebSocket whose calls block: one thread receives, another one sends and tends. After <see cref="Abort"/>, which any
-/// thread may call, both throw.
+/// A WebSocket with blocking calls. One thread receives, and another thread sends and calls <see cref="Tend"/>. Any
+/// thread can call <see cref="Abort"/>, after which the calls of both threads throw.
 /// </summary>
 internal interface IMessageSocket : IDisposable
 {
-    /// <summary>Bytes before each message that are the socket's own.</summary>
+    /// <summary>The number of bytes reserved for the socket's header before each message.</summary>
     const int HeaderRoom = 14;
 
     /// <summary>
-    /// For how long no part of a message has come, nor been taken by the other end where it had to wait for that; what answers a
-    /// ping may be unable to do anything else. <see cref="TimeSpan.MaxValue"/>: nobody has looked. Any thread may ask.
+    /// The time since message data last arrived or a blocked write last completed, or <see cref="TimeSpan.MaxValue"/>
+    /// if it is not measured. Pongs do not count, because a stalled server might still respond to pings. Any thread can
+    /// read this property.
     /// </summary>
     TimeSpan Silence { get; }
 
-    /// <summary>Waits for a binary message and fills <paramref name="message"/> with it, as far as there is room.</summary>
-    /// <returns>Its length; -1: there will be no more, and <paramref name="end"/> says why.</returns>
+    /// <summary>Waits for a binary message and copies as much of it as fits into <paramref name="message"/>.</summary>
+    /// <returns>
+    /// The message length, or -1 if the connection has ended. In that case, <paramref name="end"/> contains the reason.
+    /// </returns>
     int Receive(byte[] message, out string end);
 
-    /// <param name="message">Changed by it: <see cref="HeaderRoom"/>, then the message.</param>
+    /// <summary>Sends a binary message.</summary>
+    /// <param name="message">
+    /// <see cref="HeaderRoom"/> reserved bytes followed by the message. The method modifies the buffer.
+    /// </param>
     void Send(Memory<byte> message);
 
-    /// <summary>Sends what keeps the connection alive, or finds that it is dead.</summary>
-    /// <returns>After what time it has to be called again at the latest.</returns>
+    /// <summary>Sends keep-alive frames and detects a dead connection.</summary>
+    /// <returns>The maximum time until this method must be called again.</returns>
     TimeSpan Tend();
 
-    /// <summary>Tells the other end that nothing more will be sent.</summary>
+    /// <summary>Notifies the server that no more messages will be sent.</summary>
     void SendClose();
 
     void Abort();

@@ -1,10 +1,12 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// What waits for the client's loop, and the loop's own wait for it. Bounded by the open calls, and the items that streams
-/// may have waiting. Thread-safe.
+/// The input queue of the client loop, on which the loop also waits. Its size is bounded by the number of open calls
+/// and buffered stream items. This class is thread-safe.
 /// </summary>
-/// <param name="platform">Told when the loop begins to wait, and when that ends; null: nobody is.</param>
+/// <param name="platform">
+/// The test platform to notify when the loop starts and stops waiting, or <see langword="null"/>.
+/// </param>
 internal sealed class LoopInbox(IClientPlatform? platform = null)
 {
     private readonly object _gate = new();
@@ -14,7 +16,8 @@ internal sealed class LoopInbox(IClientPlatform? platform = null)
     private bool _isWaiting;
     private bool _isClosed;
 
-    /// <returns>False after <see cref="Close"/>: nobody will see it.</returns>
+    /// <summary>Adds an input and wakes the loop.</summary>
+    /// <returns><see langword="false"/> if <see cref="Close"/> was called and the input was dropped.</returns>
     public bool Post(in LoopInput input)
     {
         lock (_gate)
@@ -27,14 +30,16 @@ internal sealed class LoopInbox(IClientPlatform? platform = null)
         }
     }
 
-    /// <summary>Ends the present wait, or the next.</summary>
+    /// <summary>Ends the current wait, or the next wait if the loop is not waiting.</summary>
     public void Signal()
     {
         lock (_gate)
             Wake();
     }
 
-    /// <summary>Until something is posted or signalled, or the time is over.</summary>
+    /// <summary>
+    /// Blocks until an input is posted, <see cref="Signal"/> is called, or <paramref name="time"/> elapses.
+    /// </summary>
     public void Wait(TimeSpan time)
     {
         lock (_gate)
@@ -50,7 +55,10 @@ internal sealed class LoopInbox(IClientPlatform? platform = null)
         }
     }
 
-    /// <summary>All that was posted since, in order; good until the next call. For one caller at a time.</summary>
+    /// <summary>
+    /// Returns the inputs posted since the last call, in order. The list is valid until the next call. Calls must not
+    /// overlap.
+    /// </summary>
     public List<LoopInput> Take()
     {
         lock (_gate)
@@ -61,7 +69,8 @@ internal sealed class LoopInbox(IClientPlatform? platform = null)
         }
     }
 
-    /// <returns>What was posted and not taken.</returns>
+    /// <summary>Stops accepting inputs.</summary>
+    /// <returns>The inputs that were posted but not taken.</returns>
     public List<LoopInput> Close()
     {
         lock (_gate)

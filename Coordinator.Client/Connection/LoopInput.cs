@@ -9,16 +9,18 @@ internal enum LoopInputKind
     Cancel,
     Taken,
 
-    /// <summary>The consumer of a stream has all that there is, and is done with the items that it names.</summary>
+    /// <summary>
+    /// A stream consumer has read all available items and reports the items that it has finished processing.
+    /// </summary>
     Waits,
     Connected,
     Disconnected,
     DeadlinePassed,
 
-    /// <summary>Somebody waits to hear whether it is lost.</summary>
+    /// <summary>A caller is waiting to learn whether a grant is lost.</summary>
     InDoubt,
 
-    /// <summary>Nobody can release it any more: see <see cref="ForgottenHandle"/>.</summary>
+    /// <summary>A handle was garbage-collected without being released. See <see cref="ForgottenHandle"/>.</summary>
     Forgotten,
     Shutdown,
 
@@ -32,7 +34,7 @@ internal enum LoopInputKind
     TimeOut,
 }
 
-/// <summary>One thing that happened, for the loop. Which fields count follows from the kind.</summary>
+/// <summary>An event for the client loop. The kind determines which fields are used.</summary>
 internal readonly record struct LoopInput(
     LoopInputKind Kind, PendingCall? Call = null, SocketLink? Link = null, string Reason = "", LossMonitor? Monitor = null,
     int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null);

@@ -4,13 +4,13 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// What the client's threads have of a session, a holding or a lease: its LostToken, and a watch on the deadline that doesn't depend on
-/// the client's loop, which a log may block, nor on the thread pool. A holding is lost with its session. Invariant: once
-/// lost, never valid again. Thread-safe.
+/// Owns the LostToken of a session, grant or lease and monitors its deadline. Monitoring depends neither on the thread
+/// pool nor on the client loop, which a logger can block. A grant is lost when its session is lost. Invariant: a lost
+/// monitor never becomes valid again. This class is thread-safe.
 /// </summary>
 internal sealed class LossMonitor : IDisposable
 {
-    // More than the cluster ever has to answer.
+    // Longer than the time that the cluster is ever given to confirm a session that is in doubt.
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
 
     private readonly LossMonitor? _session;
@@ -20,7 +20,7 @@ internal sealed class LossMonitor : IDisposable
     private readonly CancellationTokenSource _lost;
     private readonly CancellationTokenSource _releaseRequested;
 
-    // Of what ends with this: apart from the LostToken, whose callbacks are users' own and may block.
+    // Signals the grants that end with this session. It is separate from LostToken, whose user callbacks can block.
     private readonly CancellationTokenSource? _dependents;
     private readonly CancellationTokenRegistration _withSession;
     private CancellationTokenSource? _lostApart;
@@ -33,9 +33,17 @@ internal sealed class LossMonitor : IDisposable
     private volatile string? _releaseReason;
     private int _isLost;
 
-    /// <param name="lifetime">Null: as long as the session.</param>
-    /// <param name="session">Null of what is in none.</param>
-    /// <param name="tell">Told that it is lost, or, with false, that somebody has to know at once whether it is.</param>
+    /// <summary>Creates a monitor and starts watching its deadline.</summary>
+    /// <param name="lifetime">
+    /// The lifetime of the subject, or <see langword="null"/> if it lasts as long as the session.
+    /// </param>
+    /// <param name="session">
+    /// The monitor of the owning session, or <see langword="null"/> if the subject has no session.
+    /// </param>
+    /// <param name="tell">
+    /// Called with <see langword="true"/> when the subject is lost, or with <see langword="false"/> when a caller needs
+    /// to know immediately whether it is lost.
+    /// </param>
     public LossMonitor(
         object subject, SessionLifetime? lifetime, LossMonitor? session, TimeSpan checkInterval, ClientClock clock,
         Action<LossMonitor, bool> tell)
@@ -66,7 +74,7 @@ internal sealed class LossMonitor : IDisposable
 
     public CancellationToken ReleaseRequested => _releaseRequested.Token;
 
-    /// <summary>Why it is to be released; null: it is not asked for.</summary>
+    /// <summary>The reason for the release request, or <see langword="null"/> if no release was requested.</summary>
     public string? ReleaseReason => _releaseReason;
 
     private bool IsLost => Volatile.Read(ref _isLost) != 0;
@@ -74,8 +82,9 @@ internal sealed class LossMonitor : IDisposable
     private bool IsInDoubt => !IsLost && _clock.Now() is var now && Remaining(now) <= TimeSpan.Zero && LossDueIn(now) > TimeSpan.Zero;
 
     /// <summary>
-    /// Cancelled already if the deadline has passed, whoever has or hasn't noticed so far. Where the cluster has to be asked
-    /// first, this waits for its answer, which has a short time: never on the client's own threads.
+    /// Returns the LostToken, which is already canceled if the deadline has passed, even if no thread has noticed that
+    /// yet. If the cluster must confirm the session first, this method blocks briefly for the response. Never call it
+    /// on the client's own threads.
     /// </summary>
     public CancellationToken CheckedLostToken()
     {
@@ -86,7 +95,10 @@ internal sealed class LossMonitor : IDisposable
         return _lost.Token;
     }
 
-    /// <summary>Cancelled with the LostToken, but on a thread of its own: no callback of that one, which may block, holds it up.</summary>
+    /// <summary>
+    /// A token that is canceled together with LostToken but on a separate thread, so that blocking LostToken callbacks
+    /// cannot delay it.
+    /// </summary>
     public CancellationToken LostApart
     {
         get
@@ -98,21 +110,21 @@ internal sealed class LossMonitor : IDisposable
         }
     }
 
-    /// <summary>As far as it can be told without waiting.</summary>
+    /// <summary>Returns whether the subject is known to be lost, without waiting for the cluster.</summary>
     public bool IsKnownLost()
     {
         Check();
         return IsLost;
     }
 
-    /// <summary>If it is lost, waits until the token says so.</summary>
+    /// <summary>If the subject is lost, waits until its token is canceled.</summary>
     public void AwaitToken()
     {
         if (IsLost)
             DeadlineThreads.AwaitCancelled(_lost);
     }
 
-    /// <summary>When to call <see cref="Check"/> next, at the latest.</summary>
+    /// <summary>Returns the maximum time until <see cref="Check"/> must be called again.</summary>
     public TimeSpan CheckDueIn()
     {
         TimeSpan remaining = LossDueIn(_clock.Now());
@@ -127,7 +139,8 @@ internal sealed class LossMonitor : IDisposable
             if (lifetime is null || _isDisposed)
                 return;
             _isWatched = true;
-            // Often rather than once at the deadline: timers stand still while the machine sleeps, the clocks don't.
+            // Check periodically instead of once at the deadline. Timers stop while the machine sleeps, but the clocks
+            // continue.
             if (_clock.IsSystem)
             {
                 DeadlineThreads.OfProcess.Watch(this);
@@ -141,14 +154,14 @@ internal sealed class LossMonitor : IDisposable
     }
 
     /// <summary>
-    /// Cancels the token. Its callbacks are the users' own and run elsewhere, not on the caller's time; see
-    /// <see cref="AwaitToken"/>.
+    /// Marks the subject as lost and schedules the cancellation of its token. User callbacks run on another thread and
+    /// do not block the caller. See <see cref="AwaitToken"/>.
     /// </summary>
     public void Lose()
     {
         if (Interlocked.Exchange(ref _isLost, 1) != 0)
             return;
-        // First what is held: code works under that.
+        // Notify the grants first, because application code is running under them.
         _dependents?.Cancel();
         TellApart();
         _clock.Platform?.BeginCancelling(_lost.Token);
@@ -156,7 +169,9 @@ internal sealed class LossMonitor : IDisposable
         StopTimer();
     }
 
-    /// <summary>Tells the holder, as <see cref="Lose"/> does.</summary>
+    /// <summary>
+    /// Notifies the holder of a release request by canceling <see cref="ReleaseRequested"/> on another thread.
+    /// </summary>
     public void RequestRelease(string reason)
     {
         if (_releaseReason is null)
@@ -165,7 +180,9 @@ internal sealed class LossMonitor : IDisposable
         DeadlineThreads.OfProcess.Cancel(_releaseRequested);
     }
 
-    /// <summary>Released: nobody watches any more. The token stays usable: handles may be asked for it at any time.</summary>
+    /// <summary>
+    /// Stops monitoring after a release. The token remains usable, because a handle can return it at any time.
+    /// </summary>
     public void Dispose()
     {
         _withSession.Unregister();
@@ -187,7 +204,7 @@ internal sealed class LossMonitor : IDisposable
     private CancellationTokenSource NewToken()
     {
         CancellationTokenSource source = new();
-        // The latest callback is called first: so this is the last, after all that users add.
+        // Callbacks run in reverse order of registration, so this one runs after all user callbacks.
         if (_clock.Platform is { } platform)
             source.Token.UnsafeRegister(static waiting => ((IClientPlatform)waiting!).End(), platform);
         return source;
@@ -207,7 +224,7 @@ internal sealed class LossMonitor : IDisposable
     private void AwaitAnswer()
     {
         _tell(this, false);
-        // The clocks may be a test's own, and stand still.
+        // Use real time, because a test clock might not advance.
         long since = Stopwatch.GetTimestamp();
         while (IsInDoubt)
         {
@@ -234,7 +251,7 @@ internal sealed class LossMonitor : IDisposable
         return IsLost && shorter > TimeSpan.Zero ? TimeSpan.Zero : shorter;
     }
 
-    /// <summary>Loses it if its deadline has passed.</summary>
+    /// <summary>Marks the subject as lost if its deadline has passed.</summary>
     public void Check()
     {
         _session?.Check();

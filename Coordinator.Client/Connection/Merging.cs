@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>One listing of several that are each in ordinal order, read as far as it is enumerated.</summary>
+/// <summary>Lazily merges several listings, each in ordinal order, into one ordered listing.</summary>
 internal static class Merging
 {
     public static async IAsyncEnumerable<T> InOrderAsync<T>(

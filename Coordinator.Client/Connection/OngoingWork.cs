@@ -3,10 +3,11 @@ using System.Diagnostics;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Something that every connection needs first, and that may take longer than it has: it goes on when its connection is given up,
-/// and the next one has its result. Thread-safe; needs no thread but its callers'.
+/// Runs a prerequisite of a connection that can take longer than one connection attempt. The work continues when its
+/// attempt is aborted, and the next attempt uses the result. This class is thread-safe and runs only on its callers'
+/// threads.
 /// </summary>
-/// <param name="ageMax">Whoever comes later begins anew.</param>
+/// <param name="ageMax">The age after which earlier work is ignored and the work is started again.</param>
 internal sealed class OngoingWork<T>(TimeSpan ageMax)
 {
     private readonly Lock _gate = new();
@@ -24,8 +25,12 @@ internal sealed class OngoingWork<T>(TimeSpan ageMax)
 
     private bool IsOld => Stopwatch.GetElapsedTime(_begunAt) > ageMax;
 
-    /// <summary>Does the work, unless that of an earlier caller is under way, or has its result left.</summary>
-    /// <exception cref="OperationCanceledException">The caller's connection was given up; the result is the next one's.</exception>
+    /// <summary>
+    /// Runs <paramref name="work"/>, unless an earlier caller's work is still running or has an unused result.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">
+    /// The connection attempt was aborted. The result is retained for the next caller.
+    /// </exception>
     public T Get(Func<T> work, CancellationToken aborted)
     {
         bool isOwn;
@@ -56,7 +61,7 @@ internal sealed class OngoingWork<T>(TimeSpan ageMax)
         {
             begun.SetResult(work());
         }
-        // For whoever takes the result.
+        // The exception is rethrown to the caller that takes the result.
         catch (Exception e)
         {
             begun.SetException(e);

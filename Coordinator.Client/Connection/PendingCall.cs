@@ -3,8 +3,8 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A caller that waits for its request's completion. What awaits it goes on at once, on the client's own thread: only the
-/// client's own code may, see <see cref="CallerTask{T}"/>.
+/// A call that is waiting for its request to complete. Continuations run inline on the client's own thread, so only
+/// client code may await it. See <see cref="CallerTask{T}"/>.
 /// </summary>
 internal class PendingCall(Operation operation)
 {
@@ -14,17 +14,19 @@ internal class PendingCall(Operation operation)
 
     public Operation Operation { get; } = operation;
 
-    /// <summary>Where it is answered, once it was passed on to another group's; null: where it was submitted.</summary>
+    /// <summary>
+    /// The loop of the group that the call was forwarded to, or <see langword="null"/> if it was not forwarded.
+    /// </summary>
     public ClientLoop? PassedOnTo
     {
         get => Volatile.Read(ref _passedOnTo);
         set => Volatile.Write(ref _passedOnTo, value);
     }
 
-    /// <summary>It gives something back: see <see cref="IClientPlatform.Finishing"/>.</summary>
+    /// <summary>Whether the call is a release. See <see cref="IClientPlatform.Finishing"/>.</summary>
     public bool IsFinishing { get; init; }
 
-    /// <summary>Perhaps before it was even submitted.</summary>
+    /// <summary>Whether the caller has canceled the call, possibly before it was submitted.</summary>
     public bool IsCancelled
     {
         get => Volatile.Read(ref _isCancelled);

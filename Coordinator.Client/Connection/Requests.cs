@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>Requests as the public classes make them: an answer that is an error is an exception, but for those named.</summary>
+/// <summary>
+/// Runs requests for the public API. An error response is thrown as an exception, unless the caller allows its error
+/// code.
+/// </summary>
 internal static class Requests
 {
     public static async Task<CommandResult> ExecuteAsync(
@@ -15,7 +18,10 @@ internal static class Requests
         this ClientRuntime runtime, Operation operation, CancellationToken cancellationToken) =>
         ResultOf(await runtime.RunAsync(operation, cancellationToken).ConfigureAwait(false), null);
 
-    /// <param name="giveUpAt">By the monotonic clock; null: as any request.</param>
+    /// <summary>Runs a query and returns its response.</summary>
+    /// <param name="giveUpAt">
+    /// The deadline on the monotonic clock, or <see langword="null"/> to use the request timeout.
+    /// </param>
     public static async Task<QueryAnswer> ReadAsync(
         this ClientGroups groups, Query query, Scope scope, CancellationToken cancellationToken,
         ErrorCode? allowed = null, TimeSpan? giveUpAt = null)

@@ -1,37 +1,46 @@
 namespace Coordinator.Client.Connection;
 
-/// <summary>What a connection needs now so that a dead one is found.</summary>
+/// <summary>The keep-alive action that a connection needs now in order to detect a dead peer.</summary>
 internal enum LifeSign
 {
     None,
 
-    /// <summary>The other end has to show that it lives.</summary>
+    /// <summary>Send a ping, which the server must respond to.</summary>
     Ask,
 
-    /// <summary>It is told that this end lives.</summary>
+    /// <summary>Send an unsolicited pong to show that the client is alive.</summary>
     Tell,
 
-    /// <summary>It was asked and has shown nothing in time.</summary>
+    /// <summary>The server did not respond to a ping in time.</summary>
     Dead,
 }
 
-/// <summary>
-/// When the other end of a connection is asked for a sign of life, and when it counts as dead. One that owes an answer is asked
-/// soon: it is a silo whose machine has fallen silent, or one that lets its client wait for a lock and answers the question at
-/// once. Over a slow line its answer comes behind all that is under way. Times are since any one moment. <see cref="Heard"/> may be
-/// called by another thread than the rest.
-/// </summary>
-/// <param name="interval">Of silence before it is asked although it owes nothing; zero: never.</param>
-/// <param name="timeout">How long it has for its answer; infinite: it is told, and not asked.</param>
+/// <summary>Decides when to ping the server and when to consider the connection dead.</summary>
+/// <remarks>
+/// A server that owes a response is pinged early. Either its machine is unresponsive, or the request is waiting for a
+/// lock and the server responds to the ping immediately. On a slow link, the pong arrives after all data in flight. All
+/// times are relative to an arbitrary origin. <see cref="Heard"/> can be called from a different thread than the other
+/// members.
+/// </remarks>
+/// <param name="interval">The idle time before a server that owes no response is pinged. Zero disables pings.</param>
+/// <param name="timeout">
+/// The time that the server has to respond. If it is infinite, unsolicited pongs are sent instead of pings.
+/// </param>
 internal sealed class SignsOfLife(TimeSpan interval, TimeSpan timeout, TimeSpan start)
 {
-    /// <summary>Most answers take milliseconds.</summary>
+    /// <summary>The time to wait for a response before sending a ping. Most responses take milliseconds.</summary>
     private static readonly TimeSpan AnswerUsual = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>A silo that is silent for that long is no leader any more either.</summary>
+    /// <summary>
+    /// The ping timeout while a response is owed. A server that is unresponsive for this long also loses its
+    /// leadership.
+    /// </summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>Who looks that much later than agreed has stood still itself, and may have the answer unread.</summary>
+    /// <summary>
+    /// A check that runs this much later than scheduled means that this process was paused, and a response might be
+    /// waiting unread.
+    /// </summary>
     private static readonly TimeSpan LateMax = TimeSpan.FromMilliseconds(250);
 
     private readonly bool _isAsked = timeout != Timeout.InfiniteTimeSpan;
@@ -49,17 +58,18 @@ internal sealed class SignsOfLife(TimeSpan interval, TimeSpan timeout, TimeSpan 
 
     public void Heard(TimeSpan now) => Volatile.Write(ref _heardTicks, now.Ticks);
 
-    /// <summary>The other end has taken what there was no room for at first.</summary>
+    /// <summary>Records that a blocked write completed because the server read data.</summary>
     public void Took(TimeSpan now) => _tookAt = now;
 
-    /// <summary>Something was sent that will be answered, soon or later.</summary>
+    /// <summary>Records that a message was sent for which the server owes a response.</summary>
     public void Sent(TimeSpan now)
     {
         if (!Owes)
             _owesSince = now;
     }
 
-    /// <returns>What is to be done now, and after what time this is to be called again at the latest.</returns>
+    /// <summary>Evaluates the state of the connection.</summary>
+    /// <returns>The action to take now, and the maximum time until the next call.</returns>
     public (LifeSign Sign, TimeSpan Wait) Look(TimeSpan now)
     {
         if (interval <= TimeSpan.Zero)

@@ -2,17 +2,19 @@ using System.Net.Http.Headers;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>Plain HTTP to silos, with the trust and the access token that a client has.</summary>
+/// <summary>
+/// Creates HTTP clients for servers, with the same certificate trust and access token as a Coordinator client.
+/// </summary>
 internal static class SiloHttp
 {
-    /// <summary>Without a time limit: that is the caller's.</summary>
-    /// <exception cref="IOException">The authority's file can't be used.</exception>
-    /// <exception cref="ArgumentException">The token can be none.</exception>
+    /// <summary>Creates an HTTP client without a request timeout, which the caller must apply.</summary>
+    /// <exception cref="IOException">The certificate authority file cannot be used.</exception>
+    /// <exception cref="ArgumentException">The access token is invalid.</exception>
     public static HttpClient Open(CoordinatorClientOptions options)
     {
         if (options.Token is { } given && AccessToken.Problem(given) is { } problem)
             throw new ArgumentException(problem, nameof(options));
-        // A machine that is off takes no more than its share of the time.
+        // An unreachable endpoint uses only its share of the request timeout.
         SocketsHttpHandler handler = new() { ConnectTimeout = options.RequestTimeout / (options.Endpoints.Count + 1) };
         try
         {

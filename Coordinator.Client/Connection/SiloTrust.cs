@@ -5,20 +5,22 @@ using System.Security.Cryptography.X509Certificates;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Which silos a client believes over TLS when it isn't left to the system: those with a certificate of the client's own
-/// authority, or of one fingerprint. Invariant: never more than was asked for.
+/// Validates server certificates against a configured certificate authority or fingerprint instead of the system trust
+/// store. Invariant: only what the options specify is trusted.
 /// </summary>
 internal static class SiloTrust
 {
-    /// <param name="trust">Null: the system decides.</param>
+    /// <summary>Applies a certificate validation callback to TLS options.</summary>
+    /// <param name="trust">The callback, or <see langword="null"/> to use the system trust store.</param>
     public static void Use(SslClientAuthenticationOptions security, RemoteCertificateValidationCallback? trust)
     {
         security.RemoteCertificateValidationCallback = trust;
-        // The runtime builds a chain before it asks, which decides nothing here.
+        // The runtime builds a chain before it invokes the callback. That chain does not affect the decision.
         security.CertificateChainPolicy = trust is null ? null : TrustedAuthority.OfWhatIsHere();
     }
 
-    /// <returns>Null: the system decides.</returns>
+    /// <summary>Creates the certificate validation callback for the options.</summary>
+    /// <returns>The callback, or <see langword="null"/> to use the system trust store.</returns>
     public static RemoteCertificateValidationCallback? Of(CoordinatorClientOptions options)
     {
         if (options.CertificateFingerprint is { } fingerprint)
@@ -30,8 +32,11 @@ internal static class SiloTrust
         return options.CertificateAuthority is { } file ? OfAuthority(file) : null;
     }
 
-    /// <summary>Those with a certificate for the name that is called. For each connection anew: the file may have another authority by then.</summary>
-    /// <exception cref="IOException">The file cannot be read, or has no certificate.</exception>
+    /// <summary>
+    /// Creates a callback that accepts certificates for the target host that an authority in <paramref name="file"/>
+    /// has signed. Call it for each connection, because the file can change.
+    /// </summary>
+    /// <exception cref="IOException">The file cannot be read or contains no certificate.</exception>
     public static RemoteCertificateValidationCallback OfAuthority(string file)
     {
         X509Certificate2Collection authorities = TrustedAuthority.Read(file);
@@ -40,7 +45,10 @@ internal static class SiloTrust
             && TrustedAuthority.HasSigned(authorities, certificate, chain, TrustedAuthority.ForServers);
     }
 
-    /// <summary>SHA-256, with or without colons and spaces, as browsers and openssl show it; null: it is none.</summary>
+    /// <summary>
+    /// Parses a SHA-256 fingerprint, with or without the separators that browsers and OpenSSL display. Returns
+    /// <see langword="null"/> if the text is invalid.
+    /// </summary>
     public static byte[]? ParseFingerprint(string text)
     {
         string digits = string.Concat(text.Where(c => c is not (':' or ' ' or '-')));

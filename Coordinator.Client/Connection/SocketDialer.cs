@@ -8,16 +8,16 @@ using System.Security.Cryptography.X509Certificates;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Opens connections with calls that block: address, TLS and handshake without a thread of the pool. What only the runtime's
-/// own WebSocket can do (a proxy, cookies, credentials, compression, HTTP/2) is left to that.
+/// Opens connections with blocking calls, so that DNS, TLS and the handshake need no thread pool thread. It falls back
+/// to the runtime's WebSocket for proxies, cookies, credentials, compression and HTTP/2.
 /// </summary>
-/// <param name="memory">Of the client's earlier connections.</param>
-/// <param name="stalled">See <see cref="SocketStream"/>.</param>
-/// <param name="wake">See <see cref="BlockingWebSocket"/>.</param>
+/// <param name="memory">The state of the client's earlier connection attempts.</param>
+/// <param name="stalled">Called repeatedly while a write is blocked. See <see cref="SocketStream"/>.</param>
+/// <param name="wake">Wakes the sending thread. See <see cref="BlockingWebSocket"/>.</param>
 internal sealed class SocketDialer(
     CoordinatorClientOptions options, DialMemory memory, TimeSpan stallMax, Action stalled, Action wake)
 {
-    // A watcher may have nothing to say and nothing to hear for days: pings tell a quiet silo from a dead one.
+    // A watch can be idle for days. Pings distinguish an idle server from a dead one.
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(5);
 
     public IMessageSocket Open(Uri uri, CancellationToken aborted)
@@ -55,7 +55,9 @@ internal sealed class SocketDialer(
         }
     }
 
-    /// <summary>Where it was connected to last is no good: the next connection tries the host's other addresses first.</summary>
+    /// <summary>
+    /// Marks the last connected address as failed, so that the next connection tries the host's other addresses first.
+    /// </summary>
     public void Avoid(Uri uri) => memory.AddressesOf(uri.IdnHost).Fails();
 
     private static bool NeedsRuntime(ClientWebSocketOptions wanted, Uri uri) =>
@@ -64,7 +66,7 @@ internal sealed class SocketDialer(
         || wanted.HttpVersionPolicy == HttpVersionPolicy.RequestVersionOrHigher
         || ProxyOf(wanted, uri) is not null;
 
-    // Its own default stands for the system's.
+    // The default value of the Proxy property is a placeholder for the system proxy.
     private static Uri? ProxyOf(ClientWebSocketOptions wanted, Uri uri)
     {
         using ClientWebSocket untouched = new();
@@ -72,8 +74,13 @@ internal sealed class SocketDialer(
         return proxy is null || proxy.IsBypassed(uri) ? null : proxy.GetProxy(uri);
     }
 
-    /// <summary>The runtime's WebSocket makes the request, with all headers that the user wants, and checks the answer.</summary>
-    /// <param name="trust">What the options say. The user may have set something else.</param>
+    /// <summary>
+    /// Performs the handshake through the runtime's WebSocket, which sends the user's headers and validates the
+    /// response.
+    /// </summary>
+    /// <param name="trust">
+    /// The validation callback from the client options, which <c>ConfigureWebSocket</c> might have replaced.
+    /// </param>
     private BlockingWebSocket Open(
         Uri uri, ClientWebSocket client, RemoteCertificateValidationCallback? trust, Socket socket, CancellationToken aborted)
     {
@@ -88,7 +95,8 @@ internal sealed class SocketDialer(
         };
         if (wanted.RemoteCertificateValidationCallback == trust)
             SiloTrust.Use(security, trust);
-        // It refuses to leave these to others, and is to do nothing by itself.
+        // ClientWebSocket rejects these settings when it is given a custom invoker, and it must not send keep-alives
+        // itself.
         wanted.KeepAliveInterval = TimeSpan.Zero;
         wanted.ClientCertificates = new X509CertificateCollection();
         wanted.RemoteCertificateValidationCallback = null;
@@ -139,13 +147,13 @@ internal sealed class SocketDialer(
         }
     }
 
-    /// <returns>Null: the user's own code decides, or a fingerprint.</returns>
+    /// <summary>Describes the trusted certificates for an error message.</summary>
+    /// <returns><see langword="null"/> if a user callback or a fingerprint validates the certificate.</returns>
     private string? WhatIsTrusted(SslClientAuthenticationOptions security)
     {
         if (options.CertificateAuthority is { } file)
-            return $"Trusted are certificates for {security.TargetHost} by an authority in {file}.";
+            return $"The client trusts only certificates for {security.TargetHost} that are signed by an authority in {file}.";
         return security.RemoteCertificateValidationCallback is not null ? null
-            : "Trusted are the system's authorities. If another one has signed the silo's certificate, name its file: "
-            + $"{nameof(CoordinatorClientOptions.CertificateAuthority)}, in coordctl --ca.";
+            : "The client trusts only the system's certificate authorities. If another authority signed the server's certificate, specify its file in " + $"{nameof(CoordinatorClientOptions.CertificateAuthority)} or with coordctl --ca.";
     }
 }

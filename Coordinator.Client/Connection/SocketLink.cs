@@ -5,10 +5,10 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// One connection from its opening to its end: a thread of its own connects and reads, the loop's writes; nothing is decided
-/// here. Tells the loop once that it is connected, and once, last, that it is gone.
+/// Performs the I/O of one connection. A dedicated thread connects and reads, and the loop thread writes. The link
+/// notifies the loop once when it is connected, and once, as its last input, when it is disconnected.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "Neither holds anything unless its wait handle is used.")]
+[SuppressMessage("Reliability", "CA1001", Justification = "The disposable fields hold no resources unless a wait handle is used.")]
 internal sealed class SocketLink
 {
     private readonly Uri _uri;
@@ -19,7 +19,8 @@ internal sealed class SocketLink
     private readonly Thread _reader;
     private readonly CancellationTokenSource _aborted = new();
 
-    // Bounded by the client's open requests: each is in here once at most, a stream with what it abandoned.
+    // Bounded by the client's open requests. Each request is queued at most once, and a stream also queues what it
+    // abandoned.
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _outgoing = new();
     private readonly byte[] _message = new byte[IMessageSocket.HeaderRoom + Limits.MessageBytesMax];
@@ -49,10 +50,10 @@ internal sealed class SocketLink
         {
             _start(_reader);
         }
-        // The process may have no more threads now. It is one try that has failed, and others follow.
+        // The process cannot start another thread now. Only this attempt fails, and the client retries.
         catch (Exception e)
         {
-            _loop.Post(new LoopInput(LoopInputKind.Disconnected, Link: this, Reason: $"No thread could be started for it: {e.Message}"));
+            _loop.Post(new LoopInput(LoopInputKind.Disconnected, Link: this, Reason: $"The connection thread could not be started: {e.Message}"));
             _platform?.End();
         }
     }
@@ -64,16 +65,16 @@ internal sealed class SocketLink
     }
 
     /// <summary>
-    /// Writes one message with what waits, and whatever keeps the connection alive; blocks while the silo doesn't take it.
+    /// Writes one message of queued frames and any keep-alive that is due. It blocks while the server is not reading.
     /// </summary>
-    /// <returns>After what time it has to be called again at the latest; zero: more may wait.</returns>
+    /// <returns>The maximum time until the next call. Zero means that more frames might be queued.</returns>
     public TimeSpan Write()
     {
         if (_socket is not { } socket || _reason is not null)
             return Timeout.InfiniteTimeSpan;
         try
         {
-            // Also between the messages of something large, which may take long.
+            // Also send keep-alives between the messages of a large payload, which can take a long time.
             TimeSpan idle = socket.Tend();
             int bytes;
             lock (_gate)
@@ -83,10 +84,10 @@ internal sealed class SocketLink
             socket.Send(_message.AsMemory(0, IMessageSocket.HeaderRoom + bytes));
             return TimeSpan.Zero;
         }
-        // Whatever it was, this connection is over. The reader says so to the loop.
+        // Any exception ends the connection. The reader thread reports the disconnect to the loop.
         catch (Exception e)
         {
-            // Unless it was ended here: the other end takes nothing, or shows no sign of life.
+            // Unless the client closed the connection, the server has stopped reading or is unresponsive.
             if (_reason is null)
                 _dialer.Avoid(_uri);
             Abort(Describe(e));
@@ -94,7 +95,10 @@ internal sealed class SocketLink
         }
     }
 
-    /// <summary>Writes what waits, and tells the silo that it is the end; waits for its answer no longer than that.</summary>
+    /// <summary>
+    /// Flushes the queued frames, sends a close frame, and waits up to <paramref name="patience"/> for the server to
+    /// close.
+    /// </summary>
     public void Close(TimeSpan patience)
     {
         try
@@ -107,7 +111,7 @@ internal sealed class SocketLink
                 _reader.Join(patience);
             }
         }
-        // Then it is over without it.
+        // The connection ends without the close handshake.
         catch (Exception e)
         {
             Abort(Describe(e));
@@ -115,14 +119,14 @@ internal sealed class SocketLink
         Abort("The connection was closed.");
     }
 
-    /// <summary>It is of no use any more.</summary>
+    /// <summary>Aborts a connection that is no longer usable, and marks its address as failed.</summary>
     public void Leave()
     {
         _dialer.Avoid(_uri);
         Abort("The connection was closed.");
     }
 
-    /// <summary>Another one has taken its place; nothing was wrong with it.</summary>
+    /// <summary>Closes a healthy connection that another connection has replaced.</summary>
     public void Retire() => Abort("The connection was closed.");
 
     private static string Describe(Exception e) => e.InnerException is { } inner ? $"{e.Message} {inner.Message}" : e.Message;
@@ -145,11 +149,11 @@ internal sealed class SocketLink
             _aborted.Token.ThrowIfCancellationRequested();
             _loop.Post(new LoopInput(LoopInputKind.Connected, Link: this));
             reason = Read(socket);
-            // Before the socket is closed under the thread that writes, whose complaint about that says nothing.
+            // Record the reason before the socket is closed, so that the writer's resulting error does not hide it.
             _reason ??= reason;
         }
-        // Whatever it was, also in the user's own ConfigureWebSocket: this connection is over, and the machine says
-        // what comes next.
+        // Any exception, including one from the user's ConfigureWebSocket, ends the connection. The machine decides
+        // what happens next.
         catch (Exception e)
         {
             reason = Describe(e);
@@ -163,7 +167,7 @@ internal sealed class SocketLink
     private string Read(IMessageSocket socket)
     {
         FrameDecoder<ServerFrame> decoder = FrameDecoder.ForClient();
-        // One byte over the limit: a message that fills it is too long.
+        // The buffer is one byte larger than the limit, so a message that fills it is too long.
         byte[] message = new byte[Limits.MessageBytesMax + 1];
         List<ServerFrame> frames = [];
         while (true)
@@ -176,7 +180,7 @@ internal sealed class SocketLink
                 _loop.Receive(this, frames);
             frames.Clear();
             if (error is not null)
-                return $"The silo sent what can't be read: {error.Message}";
+                return $"The server sent an invalid frame: {error.Message}";
         }
     }
 }

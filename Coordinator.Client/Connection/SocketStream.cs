@@ -4,14 +4,14 @@ using System.Net.Sockets;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A connected socket as a stream whose calls block, whatever the thread pool does. A write that doesn't get on calls
-/// <paramref name="stalled"/> again and again, so that its thread's other work goes on.
+/// A blocking stream over a connected socket that does not depend on the thread pool. A blocked write calls
+/// <paramref name="stalled"/> repeatedly, so that the thread can continue its other work.
 /// </summary>
-/// <param name="stallMax">After so long without a byte taken the other end counts as dead.</param>
+/// <param name="stallMax">The time without write progress after which the server is considered dead.</param>
 internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stalled) : Stream
 {
-    // So much fits into any socket that says it has room. A longer send could wait in the middle, and a socket that times out
-    // then doesn't tell how much it has sent.
+    // Any socket that reports being writable accepts this many bytes. A larger send could block partway, and a send
+    // that times out does not report how much it has sent.
     private const int PieceBytes = 4096;
     private static readonly TimeSpan StallInterval = TimeSpan.FromMilliseconds(100);
 
@@ -29,7 +29,9 @@ internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stal
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Before the first write.</summary>
+    /// <summary>
+    /// Configures the send timeout and the limit on unsent bytes. Call this method before the first write.
+    /// </summary>
     public void LimitStalls()
     {
         socket.SendTimeout = (int)Math.Ceiling(stallMax.TotalMilliseconds);
@@ -53,7 +55,7 @@ internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stal
 
     public override void Flush()
     {
-        // Nothing is kept back.
+        // Writes are not buffered.
     }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();

@@ -5,12 +5,13 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The consumer of a stream. It says each time that it waits, and is woken only after that: see <see cref="DeferredPosts"/>.
-/// Invariant: when it hears that no item comes any more, the call is complete and says why.
+/// The consumer side of a stream. The consumer announces each wait and is woken only after that announcement (see
+/// <see cref="DeferredPosts"/>). Invariant: when the consumer learns that the stream has ended, the call is already
+/// complete with the reason.
 /// </summary>
 internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
 {
-    // Bounded by the machine, which puts a watch off whose consumer falls behind.
+    // The machine bounds this queue by suspending a watch whose consumer falls behind.
     private readonly ConcurrentQueue<StreamItem> _items = new();
     private TaskCompletionSource _woken = new();
     private int _isWaiting;
@@ -22,15 +23,20 @@ internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
 
     public bool TryRead([NotNullWhen(true)] out StreamItem? item) => _items.TryDequeue(out item);
 
-    /// <summary>Until there are items, or none will come; <see cref="LoopInputKind.Waits"/> has to be posted for it.</summary>
+    /// <summary>
+    /// Waits until items are available or the stream ends. The caller must also post <see cref="LoopInputKind.Waits"/>.
+    /// </summary>
     public Task WaitAsync() => (_woken = new TaskCompletionSource()).Task;
 
     public void Add(StreamItem item) => _items.Enqueue(item);
 
-    /// <summary>By the loop, which has heard that the consumer waits.</summary>
+    /// <summary>Called by the loop when it learns that the consumer is waiting.</summary>
     public void BeginWait() => Interlocked.Exchange(ref _isWaiting, 1);
 
-    /// <summary>Wakes the consumer if it waits and need not any more. By the loop, outside of its turns.</summary>
+    /// <summary>
+    /// Wakes a waiting consumer if items are available or the stream has ended. The loop calls this method outside its
+    /// turns.
+    /// </summary>
     public void Wake()
     {
         if ((!_items.IsEmpty || Volatile.Read(ref _isOver) != 0) && Interlocked.Exchange(ref _isWaiting, 0) != 0)

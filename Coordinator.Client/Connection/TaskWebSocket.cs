@@ -4,10 +4,10 @@ using System.Net.WebSockets;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A WebSocket that knows only tasks, with threads that block until they end. They end on the thread pool: while that is
-/// full, nothing is heard.
+/// Adapts an asynchronous WebSocket by blocking on its tasks. The tasks complete on the thread pool, so nothing is
+/// received while the pool is starved.
 /// </summary>
-/// <param name="stalled">Called again and again while a message can't be sent.</param>
+/// <param name="stalled">Called repeatedly while a send is blocked.</param>
 internal sealed class TaskWebSocket(WebSocket socket, Action stalled, CancellationToken aborted) : IMessageSocket
 {
     private static readonly TimeSpan StallInterval = TimeSpan.FromMilliseconds(100);
@@ -30,8 +30,8 @@ internal sealed class TaskWebSocket(WebSocket socket, Action stalled, Cancellati
         {
             WebSocketMessageType.Binary => "",
             WebSocketMessageType.Close =>
-                $"The silo closed the connection: {socket.CloseStatus} {socket.CloseStatusDescription}".TrimEnd(),
-            _ => "The silo sent text, not frames.",
+                $"The server closed the connection: {socket.CloseStatus} {socket.CloseStatusDescription}".TrimEnd(),
+            _ => "The server sent a text message instead of binary frames.",
         };
         return end.Length == 0 ? length : -1;
     }

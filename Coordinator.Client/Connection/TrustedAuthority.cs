@@ -4,44 +4,47 @@ using System.Security.Cryptography.X509Certificates;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Whom an authority of one's own, kept in a PEM file, has signed. The system's authorities count for nothing here. The file may have
-/// the root, or only one between it and the certificates, as cert-manager writes it for some issuers.
+/// Validates certificates against a private certificate authority in a PEM file, ignoring the system trust store. The
+/// file can contain the root certificate or only an intermediate certificate, as cert-manager writes for some issuers.
 /// </summary>
 internal static class TrustedAuthority
 {
-    /// <summary>The extended key usage of servers' certificates.</summary>
+    /// <summary>The extended key usage OID for server authentication.</summary>
     public const string ForServers = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>The extended key usage of clients' certificates.</summary>
+    /// <summary>The extended key usage OID for client authentication.</summary>
     public const string ForClients = "1.3.6.1.5.5.7.3.2";
 
     private const string ForAll = "2.5.29.37.0";
 
-    /// <summary>Whether it names this purpose, or none at all.</summary>
+    /// <summary>
+    /// Returns whether the certificate's extended key usage allows <paramref name="purpose"/> or is unrestricted.
+    /// </summary>
     public static bool IsFor(X509Certificate2 certificate, string purpose) => certificate.Extensions.OfType<X509EnhancedKeyUsageExtension>()
         .All(named => named.EnhancedKeyUsages.Cast<Oid>().Any(one => one.Value == purpose || one.Value == ForAll));
 
-    /// <exception cref="IOException">It cannot be read, or has no certificate.</exception>
+    /// <summary>Reads the certificates from a PEM file.</summary>
+    /// <exception cref="IOException">The file cannot be read or contains no certificate.</exception>
     public static X509Certificate2Collection Read(string file)
     {
         X509Certificate2Collection authorities = [];
         try
         {
-            // As text: editors save it with a byte-order mark or in UTF-16.
+            // Read the file as text, because editors can save it with a byte order mark or as UTF-16.
             authorities.ImportFromPem(File.ReadAllText(file));
         }
         catch (Exception e) when (e is CryptographicException or UnauthorizedAccessException)
         {
-            throw new IOException($"The certificate authority in {file} cannot be read: {e.Message}", e);
+            throw new IOException($"The certificate authority file {file} could not be read: {e.Message}", e);
         }
         return authorities.Count > 0
             ? authorities
-            : throw new IOException($"{file} has no certificate of an authority: it has to be a PEM file, with BEGIN CERTIFICATE.");
+            : throw new IOException($"{file} contains no certificate authority. The file must be in PEM format, with a BEGIN CERTIFICATE line.");
     }
 
     /// <summary>
-    /// For a chain of certificates that are here. The runtime would fetch those that are missing from where a certificate says, and a
-    /// network that drops such requests makes it wait for longer than a connection may take.
+    /// Creates a chain policy that uses only locally available certificates. By default, the runtime downloads missing
+    /// certificates, which can outlast the connection timeout on a network that drops such requests.
     /// </summary>
     public static X509ChainPolicy OfWhatIsHere() => new()
     {
@@ -50,15 +53,17 @@ internal static class TrustedAuthority
         DisableCertificateDownloads = true,
     };
 
-    /// <param name="sent">What the other side has sent with its certificate: those between it and the authority.</param>
-    /// <param name="purpose">A certificate that names its purposes has to name this one.</param>
+    /// <summary>Returns whether one of the authorities has signed the certificate.</summary>
+    /// <param name="sent">The chain that the remote party sent, which contains the intermediate certificates.</param>
+    /// <param name="purpose">The extended key usage that a certificate with restricted usage must allow.</param>
     public static bool HasSigned(X509Certificate2Collection authorities, X509Certificate certificate, X509Chain? sent, string purpose)
     {
         using X509Chain chain = new();
         chain.ChainPolicy = OfWhatIsHere();
         chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
         chain.ChainPolicy.ApplicationPolicy.Add(new Oid(purpose));
-        // The runtime trusts roots alone. So it may leave open who signed the last one; all else in the chain has to be right.
+        // The runtime trusts only root certificates, so allow an unknown issuer at the top of the chain. All other
+        // checks must pass.
         chain.ChainPolicy.VerificationFlags = X509VerificationFlags.AllowUnknownCertificateAuthority;
         if (sent is not null)
             chain.ChainPolicy.ExtraStore.AddRange(sent.ChainPolicy.ExtraStore);
@@ -66,10 +71,16 @@ internal static class TrustedAuthority
         return chain.Build(own) && chain.ChainElements.Any(element => authorities.Any(authority => IsSame(authority, element.Certificate)));
     }
 
-    /// <summary>To the letter: the runtime takes two for the same by names and numbers that anybody can write.</summary>
+    /// <summary>
+    /// Compares two certificates byte for byte. The runtime's equality uses only the issuer and serial number, which
+    /// can be forged.
+    /// </summary>
     private static bool IsSame(X509Certificate2 one, X509Certificate2 other) => one.RawDataMemory.Span.SequenceEqual(other.RawDataMemory.Span);
 
-    /// <summary>As the file is now. One that cannot be read is about to be replaced, perhaps: no for this connection, and the next looks again.</summary>
+    /// <summary>
+    /// Validates a certificate against the current content of the file. An unreadable file, which might be in the
+    /// middle of being replaced, rejects only this connection.
+    /// </summary>
     public static bool HasSigned(string file, X509Certificate certificate, X509Chain? sent, string purpose)
     {
         try

@@ -1,5 +1,7 @@
 namespace Coordinator.Client.Connection;
 
-/// <summary>The silo answers nobody who does not say who it is, or does not believe the access token.</summary>
+/// <summary>
+/// Indicates that the server requires authentication and that the access token is missing or was not accepted.
+/// </summary>
 internal sealed class UnauthenticatedException(Exception inner) : Exception(
-    "The silo does not know who this is (401): it wants an access token, or the one that was sent is not, or no longer, good.", inner);
+    "Authentication failed (HTTP 401). The server requires an access token, and the token is missing, invalid or expired.", inner);

@@ -3,17 +3,18 @@ using System.Net.Sockets;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// What the system has taken from a program and has not sent yet. Without a limit that can be megabytes: over a slow line a keep-alive
-/// waits behind them for longer than a session lives, and nobody sees whether they move.
+/// Limits the data that the operating system has accepted but not yet sent. Without a limit, that can be megabytes. On
+/// a slow link, a keep-alive would then be delayed beyond the session TTL, and send progress would be invisible.
 /// </summary>
 internal static class UnsentBytes
 {
     private const int Max = 32 * 1024;
 
-    // TCP_NOTSENT_LOWAT, which the runtime has no name for.
+    // TCP_NOTSENT_LOWAT, which .NET does not define.
     private const int LinuxOption = 25;
 
-    /// <param name="socket">Of TCP. A socket that listens passes the limit on to those that it accepts.</param>
+    /// <summary>Applies the limit on Linux.</summary>
+    /// <param name="socket">A TCP socket. Accepted sockets inherit the limit from a listening socket.</param>
     public static void Limit(Socket socket)
     {
         if (!OperatingSystem.IsLinux())
@@ -22,7 +23,8 @@ internal static class UnsentBytes
         {
             socket.SetRawSocketOption((int)SocketOptionLevel.Tcp, LinuxOption, BitConverter.GetBytes(Max));
         }
-        // What only resembles Linux, such as a sandbox, may not know it. All else goes on without.
+        // A Linux-compatible environment, such as a sandbox, might not support the option. The connection works without
+        // it.
         catch (SocketException)
         {
             return;

@@ -6,12 +6,12 @@ using System.Text;
 
 namespace Coordinator.Client.Connection;
 
-/// <summary>Sends a WebSocket's opening request over a stream whose calls block, and reads the head of its answer.</summary>
+/// <summary>Sends the WebSocket upgrade request over a blocking stream and reads the response headers.</summary>
 internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
 {
     private const int HeadBytesMax = 64 * 1024;
 
-    /// <summary>With it begins what TLS says of a request that it can't read.</summary>
+    /// <summary>The first byte of the alert that a TLS server sends in response to a plaintext request.</summary>
     private const byte TlsAlert = 0x15;
 
     private readonly byte[] _received = new byte[HeadBytesMax];
@@ -20,10 +20,10 @@ internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
 
     public Stream? Stream { get; private set; }
 
-    /// <summary>Of the answer; 0: none came.</summary>
+    /// <summary>The status code of the response, or 0 if no response was received.</summary>
     public HttpStatusCode StatusCode { get; private set; }
 
-    /// <summary>What came after the answer already.</summary>
+    /// <summary>The bytes that were received after the response headers.</summary>
     public ReadOnlySpan<byte> Pending => _received.AsSpan(_headBytes, _receivedBytes - _headBytes);
 
     protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
@@ -43,8 +43,8 @@ internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
     }
 
     private string WhyNoEnd() => Stream is not SslStream && (_receivedBytes == 0 || _received[0] == TlsAlert)
-        ? "What listens there has ended the connection without an answer. It may speak TLS: then its address begins with https://, not http://."
-        : "The answer to the handshake has no end.";
+        ? "The server closed the connection without a response. If it uses TLS, change the address from http:// to https://."
+        : "The response to the WebSocket handshake is incomplete.";
 
     private static string HeadOf(HttpRequestMessage request)
     {
@@ -71,7 +71,7 @@ internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
         string[] lines = head.Split("\r\n", StringSplitOptions.RemoveEmptyEntries);
         string[] status = lines[0].Split(' ', 3);
         if (status.Length < 2 || !status[0].StartsWith("HTTP/1.", StringComparison.Ordinal) || !int.TryParse(status[1], out int code))
-            throw new WebSocketException("What answers there speaks no HTTP.");
+            throw new WebSocketException("The server returned an invalid HTTP response.");
         HttpResponseMessage response = new((HttpStatusCode)code) { Content = new NoContent() };
         foreach (string line in lines.Skip(1))
         {
@@ -81,7 +81,9 @@ internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
         return response;
     }
 
-    /// <summary>The connection is gone on with here, not by whoever reads the answer.</summary>
+    /// <summary>
+    /// An empty response body. The client uses the connection directly, so the reader of the response must not get it.
+    /// </summary>
     private sealed class NoContent : HttpContent
     {
         protected override Stream CreateContentReadStream(CancellationToken cancellationToken) => Stream.Null;

@@ -5,23 +5,39 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Elections: of those who campaign for a name one leads, and publishes a value; the next in the queue follows. A client
-/// campaigns for a name once; further callers of it wait for that one to end.
-/// </summary>
+/// <summary>Provides leader elections.</summary>
+/// <remarks>
+/// One candidate for a name is the leader and publishes a value. When the leadership ends, the next candidate in the
+/// queue becomes the leader. A client has one campaign per name at a time, and further callers in the same client wait
+/// for it to end.
+/// </remarks>
 public class CoordinatorElections : CoordinatorHoldings
 {
     internal CoordinatorElections(ClientGroups groups) : base(groups, HoldingKind.Election)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorElections"/> class for mocking.</summary>
     protected CoordinatorElections()
     {
     }
 
-    /// <summary>Waits until this client leads.</summary>
-    /// <param name="value">What it publishes as a leader, such as its address: at most 1 KiB.</param>
-    /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
+    /// <summary>Joins an election and waits until the caller becomes its leader.</summary>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="value">
+    /// The value that observers see for the leader, such as its address. It can be at most 1 KiB long.
+    /// </param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method waits without
+    /// limit.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It does not end a leadership that was already returned.
+    /// </param>
+    /// <returns>A handle that resigns the leadership when it is disposed.</returns>
+    /// <exception cref="LockNotAcquiredException">The wait timed out before the caller became the leader.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<LeadershipHandle> CampaignAsync(
         string name, string value, AcquireOptions? options = null, CancellationToken cancellationToken = default)
@@ -33,7 +49,22 @@ public class CoordinatorElections : CoordinatorHoldings
         return new LeadershipHandle(Groups.Of(name), holding);
     }
 
-    /// <summary>As <see cref="CampaignAsync"/>, but null if the wait ends first; without options: one try.</summary>
+    /// <summary>Tries to become the leader of an election.</summary>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="value">
+    /// The value that observers see for the leader, such as its address. It can be at most 1 KiB long.
+    /// </param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method tries once.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It does not end a leadership that was already returned.
+    /// </param>
+    /// <returns>
+    /// A handle that resigns the leadership when it is disposed, or <see langword="null"/> if the wait timed out.
+    /// </returns>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<LeadershipHandle?> TryCampaignAsync(
         string name, string value, AcquireOptions? options = null, CancellationToken cancellationToken = default)
@@ -45,8 +76,10 @@ public class CoordinatorElections : CoordinatorHoldings
             : null;
     }
 
-    /// <summary>Who leads now.</summary>
-    /// <returns>Null if nobody does.</returns>
+    /// <summary>Gets the current leader of an election.</summary>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The leader, or <see langword="null"/> if the election has no leader.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<Leader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
@@ -57,10 +90,14 @@ public class CoordinatorElections : CoordinatorHoldings
             : null;
     }
 
-    /// <summary>
-    /// The leader as it is now, and again whenever it is another or has proclaimed; null: nobody leads. What was in
-    /// between two of them may be left out. Goes on over lost connections, until it is cancelled.
-    /// </summary>
+    /// <summary>Observes the leader of an election.</summary>
+    /// <remarks>
+    /// The stream returns the current leader first. It returns another item whenever the leader changes or proclaims a
+    /// new value, but it can skip intermediate states. It resumes automatically after a lost connection.
+    /// </remarks>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="cancellationToken">A token that ends the stream.</param>
+    /// <returns>A stream of leaders, in which <see langword="null"/> means that the election has no leader.</returns>
     public virtual IAsyncEnumerable<Leader?> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         new CallerEnumerable<Leader?>(LeadersAsync(name, cancellationToken));
 
@@ -85,14 +122,15 @@ public class CoordinatorElections : CoordinatorHoldings
     }
 }
 
-/// <summary>Who leads.</summary>
+/// <summary>Describes the leader of an election.</summary>
 public sealed record Leader
 {
+    /// <summary>Gets the ID of the leader's session.</summary>
     public long SessionId { get; init; }
 
-    /// <summary>Of the leadership: grows with each leader.</summary>
+    /// <summary>Gets the fencing token of the leadership, which increases with each new leader.</summary>
     public long FencingToken { get; init; }
 
-    /// <summary>What it proclaimed last.</summary>
+    /// <summary>Gets the value that the leader most recently published.</summary>
     public string Value { get; init; } = "";
 }

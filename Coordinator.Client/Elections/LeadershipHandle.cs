@@ -5,19 +5,28 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>This client leads, until it resigns (which is <see cref="HoldingHandle.ReleaseAsync"/>) or is no longer sure to.</summary>
+/// <summary>
+/// Represents the leadership of an election. It lasts until it is lost or the leader resigns by calling
+/// <see cref="HoldingHandle.ReleaseAsync"/>.
+/// </summary>
 public class LeadershipHandle : HoldingHandle
 {
     internal LeadershipHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="LeadershipHandle"/> class for mocking.</summary>
     protected LeadershipHandle()
     {
     }
 
-    /// <summary>Publishes another value: at most 1 KiB, shown to whoever asks for the leader.</summary>
-    /// <exception cref="CoordinatorException">It leads no longer.</exception>
+    /// <summary>Publishes a new value that observers see for the leader.</summary>
+    /// <param name="value">The value, which can be at most 1 KiB long.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The value might still be published.
+    /// </param>
+    /// <returns>A task that completes when the value has been published.</returns>
+    /// <exception cref="CoordinatorException">The client is no longer the leader.</exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task ProclaimAsync(string value, CancellationToken cancellationToken = default)
     {
@@ -28,14 +37,23 @@ public class LeadershipHandle : HoldingHandle
     }
 
     /// <summary>
-    /// Resigns in favour of a candidate that waits, whatever its place in the queue; it leads from the same moment on. Stop
-    /// leading before you ask for this: whatever comes of it but <see cref="ErrorCode.CandidateNotFound"/>, this client
-    /// leads no longer, and <see cref="HoldingHandle.LostToken"/> is cancelled.
+    /// Transfers the leadership atomically to a waiting candidate, regardless of its position in the queue.
     /// </summary>
-    /// <param name="candidateSessionId">From <see cref="CoordinatorHoldings.DescribeAsync"/>'s waiters.</param>
-    /// <param name="cancellationToken">Ends the wait for the answer; the leadership is given up all the same.</param>
+    /// <remarks>
+    /// Stop acting as the leader before you call this method. Unless the call fails with
+    /// <see cref="ErrorCode.CandidateNotFound"/>, this client is no longer the leader and
+    /// <see cref="HoldingHandle.LostToken"/> is canceled.
+    /// </remarks>
+    /// <param name="candidateSessionId">
+    /// The session ID of a waiter, as returned by <see cref="CoordinatorHoldings.DescribeAsync"/>.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The client still gives up the leadership.
+    /// </param>
+    /// <returns>A task that completes when the leadership has been transferred.</returns>
     /// <exception cref="CoordinatorException">
-    /// <see cref="ErrorCode.CandidateNotFound"/>: that session doesn't wait, and this client still leads.
+    /// The request was rejected. The code is <see cref="ErrorCode.CandidateNotFound"/> if the session is not a waiting
+    /// candidate, in which case this client is still the leader.
     /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task HandOverAsync(long candidateSessionId, CancellationToken cancellationToken = default)

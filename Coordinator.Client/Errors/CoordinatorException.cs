@@ -2,85 +2,142 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>The service refused a request, or could not say what became of it; <see cref="Code"/> tells which.</summary>
+/// <summary>
+/// The exception that is thrown when the cluster rejects a request or the outcome of a request is unknown.
+/// <see cref="Code"/> identifies the cause.
+/// </summary>
 public class CoordinatorException : Exception
 {
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorException"/> class.</summary>
+    /// <param name="code">The error code.</param>
+    /// <param name="message">The message that describes the error.</param>
     public CoordinatorException(ErrorCode code, string message) : base(message) => Code = code;
 
+    /// <summary>
+    /// Initializes a new instance of the <see cref="CoordinatorException"/> class with an inner exception.
+    /// </summary>
+    /// <param name="code">The error code.</param>
+    /// <param name="message">The message that describes the error.</param>
+    /// <param name="innerException">The exception that caused this exception, or <see langword="null"/>.</param>
     public CoordinatorException(ErrorCode code, string message, Exception? innerException)
         : base(message, innerException) => Code = code;
 
-    /// <summary>Stable: the same codes as in the HTTP interface.</summary>
+    /// <summary>
+    /// Gets the error code. The codes are stable and match those of the HTTP API. Compare the code with the constants
+    /// in <see cref="ErrorCodes"/>.
+    /// </summary>
     public ErrorCode Code { get; }
 }
 
 /// <summary>
-/// A change was sent, and no response arrived in time. The change may or may not have been applied. A configuration write
-/// is never applied after a later request of the same client to the same group, so a linearizable read shows its final
-/// outcome. A change of the cluster's members can still complete later, and is safe to repeat.
+/// The exception that is thrown when a change was sent but no response arrived in time. The change may or may not have
+/// been applied.
 /// </summary>
+/// <remarks>
+/// A configuration write is never applied after a later request of the same client to the same group, so a linearizable
+/// read shows its final outcome. A change to the cluster's members can still complete later and is safe to retry.
+/// </remarks>
+/// <param name="message">The message that describes the error.</param>
 public sealed class CoordinatorOutcomeUnknownException(string message)
     : CoordinatorException(ErrorCode.OutcomeUnknown, message);
 
-/// <summary>The client already has as many open requests as its options allow; this one was not begun.</summary>
+/// <summary>
+/// The exception that is thrown when the client has reached <see cref="CoordinatorClientOptions.OpenRequestsMax"/>. The
+/// request was not sent.
+/// </summary>
+/// <param name="message">The message that describes the error.</param>
 public sealed class TooManyOpenRequestsException(string message)
     : CoordinatorException(ErrorCode.TooManyOpenRequests, message);
 
 /// <summary>
-/// The cluster did not answer within <see cref="CoordinatorClientOptions.RequestTimeout"/>, and nothing was changed: the
-/// request was a read, was never sent, or was an acquire, which the client goes on withdrawing by itself.
+/// The exception that is thrown when the cluster does not respond within
+/// <see cref="CoordinatorClientOptions.RequestTimeout"/> and nothing was changed.
 /// </summary>
+/// <remarks>
+/// The request was a read, was never sent, or was an acquire that the client withdraws in the background.
+/// </remarks>
+/// <param name="message">The message that describes the error.</param>
 public sealed class CoordinatorTimeoutException(string message) : TimeoutException(message)
 {
     /// <summary>
-    /// Why the silos could not serve it, such as <see cref="ErrorCode.NoQuorum"/>; null: none has answered, and perhaps the address is wrong.
+    /// Gets the reason why the servers could not process the request, such as <see cref="ErrorCode.NoQuorum"/>.
     /// </summary>
+    /// <value>
+    /// The error code, or <see langword="null"/> if no server responded, which can indicate a wrong address.
+    /// </value>
     public ErrorCode? Refusal { get; init; }
 }
 
-/// <summary>The wait ended before what was to be acquired was free. The cluster has confirmed that nothing is held.</summary>
+/// <summary>
+/// The exception that is thrown when a wait times out before the lock, permit, lease or leadership is available. The
+/// cluster has confirmed that the caller holds nothing.
+/// </summary>
+/// <param name="name">The name that was not available.</param>
+/// <param name="message">The message that describes the error.</param>
+/// <param name="description">
+/// The holders and waiters of the name, or <see langword="null"/> if they are unknown.
+/// </param>
 public sealed class LockNotAcquiredException(string name, string message, HoldingDescription? description = null)
     : TimeoutException(message)
 {
-    /// <summary>Of what was not free.</summary>
+    /// <summary>Gets the name that was not available.</summary>
     public string Name { get; } = name;
 
-    /// <summary>
-    /// Who held it and who waited for it just after the wait had ended; null if nobody did any more, or it could not be
+    /// <summary>Gets the holders and waiters of the name just after the wait ended.</summary>
+    /// <value>
+    /// The description, or <see langword="null"/> if the name was no longer in use or the description could not be
     /// read.
-    /// </summary>
+    /// </value>
     public HoldingDescription? Description { get; } = description;
 }
 
-/// <summary>
-/// The revision is no longer kept, to be read or to be watched from. Read the keys as they are now, and watch from the
-/// revision after that: see <see cref="CoordinatorConfiguration.SnapshotAsync"/>.
-/// </summary>
+/// <summary>The exception that is thrown when a read or watch needs a revision that has been compacted.</summary>
+/// <remarks>
+/// Call <see cref="CoordinatorConfiguration.SnapshotAsync"/> to read the current state, and watch from the next
+/// revision.
+/// </remarks>
+/// <param name="compactedRevision">The oldest revision that can still be read, or 0 if it is unknown.</param>
+/// <param name="message">The message that describes the error.</param>
 public sealed class RevisionCompactedException(long compactedRevision, string message)
     : CoordinatorException(ErrorCode.Compacted, message)
 {
-    /// <summary>The oldest revision that can still be read; 0: the cluster did not say.</summary>
+    /// <summary>Gets the oldest revision that can still be read, or 0 if the cluster did not report it.</summary>
     public long CompactedRevision { get; } = compactedRevision;
 }
 
 /// <summary>
-/// The key was not at the expected version or revision, or exists although it must not; nothing was changed. Somebody
-/// else was faster: read it again, and decide again.
+/// The exception that is thrown when a key does not have the expected version or revision, or exists although it must
+/// not. Nothing was changed.
 /// </summary>
+/// <remarks>Usually another writer changed the key first. Read the key again before you retry.</remarks>
+/// <param name="message">The message that describes the error.</param>
 public sealed class ConditionFailedException(string message) : CoordinatorException(ErrorCode.ConditionFailed, message);
 
-/// <summary>
-/// An operator has set a quota, and this would have exceeded it; nothing was changed, and the client does not ask again by itself.
-/// Nothing that is held is ever lost by a quota.
-/// </summary>
+/// <summary>The exception that is thrown when a request would exceed a quota that an operator has set.</summary>
+/// <remarks>
+/// Nothing was changed, and the client does not retry the request. A quota never revokes anything that is already held.
+/// </remarks>
+/// <param name="kind">The kind of resource that the quota limits.</param>
+/// <param name="limit">The limit of the quota.</param>
+/// <param name="prefix">
+/// The name prefix that the quota applies to, or <see langword="null"/> if it applies to the caller.
+/// </param>
+/// <param name="message">The message that describes the error.</param>
 public sealed class QuotaExceededException(string kind, long limit, string? prefix, string message)
     : CoordinatorException(ErrorCode.QuotaExceeded, message)
 {
-    /// <summary>What there would be too much of: "sessions", "holdings", "waiters", "keys", "bytes" or "watches".</summary>
+    /// <summary>
+    /// Gets the kind of resource that the quota limits, which is <c>sessions</c>, <c>holdings</c>, <c>waiters</c>,
+    /// <c>keys</c>, <c>bytes</c> or <c>watches</c>.
+    /// </summary>
     public string Kind { get; } = kind;
 
+    /// <summary>Gets the limit of the quota.</summary>
     public long Limit { get; } = limit;
 
-    /// <summary>The quota is for all names that begin so, whoever uses them; null: it is this caller's own.</summary>
+    /// <summary>
+    /// Gets the name prefix that the quota applies to across all callers, or <see langword="null"/> if the quota
+    /// applies to this caller.
+    /// </summary>
     public string? Prefix { get; } = prefix;
 }

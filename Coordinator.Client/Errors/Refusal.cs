@@ -2,10 +2,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>The exception for each code: few have a type of their own.</summary>
+/// <summary>Maps error codes to exceptions. Only a few codes have their own exception type.</summary>
 internal static class Refusal
 {
-    /// <param name="message">The silo's; empty: what the code means in general.</param>
+    /// <summary>Creates the exception for an error code.</summary>
+    /// <param name="message">The server's message, or an empty string to use the standard text of the code.</param>
     public static CoordinatorException Of(ErrorCode code, string message, long compactedRevision = 0, ExceededQuota? quota = null)
     {
         string text = $"{code}. {(message.Length == 0 ? ErrorText.Of(code) : message)}";

@@ -1,74 +1,169 @@
 namespace Coordinator.Client;
 
 /// <summary>
-/// Acquires with a <see cref="CancellationToken"/> and no options. As extensions, so that what fits an acquire with options goes on meaning
-/// that one.
+/// Provides acquire overloads that take a <see cref="CancellationToken"/> and use the default options.
 /// </summary>
+/// <remarks>
+/// The overloads are extension methods, so a call that also matches an instance method always binds to the instance
+/// method.
+/// </remarks>
 public static class AcquireExtensions
 {
+    /// <summary>Acquires an exclusive lock, waiting until it is available.</summary>
+    /// <param name="locks">The locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the lock when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     public static Task<LockHandle> AcquireAsync(this CoordinatorLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).AcquireAsync(name, null, cancellationToken);
 
+    /// <summary>Tries once to acquire an exclusive lock, without waiting.</summary>
+    /// <param name="locks">The locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that releases the lock when it is disposed, or <see langword="null"/> if the lock is not available.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorLocks.TryAcquireAsync"/>
     public static Task<LockHandle?> TryAcquireAsync(this CoordinatorLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).TryAcquireAsync(name, null, cancellationToken);
 
+    /// <summary>Acquires several exclusive locks atomically, waiting until all of them are available.</summary>
+    /// <param name="locks">The locks of a client or session.</param>
+    /// <param name="names">The names of the locks.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases all of the locks when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAllAsync"/>
     public static Task<LockHandle> AcquireAllAsync(this CoordinatorLocks locks, IReadOnlyList<string> names, CancellationToken cancellationToken) =>
         Given(locks).AcquireAllAsync(names, null, cancellationToken);
 
+    /// <summary>Tries once to acquire several exclusive locks atomically, without waiting.</summary>
+    /// <param name="locks">The locks of a client or session.</param>
+    /// <param name="names">The names of the locks.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that releases all of the locks when it is disposed, or <see langword="null"/> if any lock is not
+    /// available.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorLocks.TryAcquireAllAsync"/>
     public static Task<LockHandle?> TryAcquireAllAsync(this CoordinatorLocks locks, IReadOnlyList<string> names, CancellationToken cancellationToken) =>
         Given(locks).TryAcquireAllAsync(names, null, cancellationToken);
 
+    /// <summary>Acquires a read lock, waiting until it is available.</summary>
+    /// <param name="locks">The reader-writer locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the lock when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorReaderWriterLocks.AcquireReadLockAsync"/>
     public static Task<ReaderWriterLockHandle> AcquireReadLockAsync(
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).AcquireReadLockAsync(name, null, cancellationToken);
 
+    /// <summary>Tries once to acquire a read lock, without waiting.</summary>
+    /// <param name="locks">The reader-writer locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that releases the lock when it is disposed, or <see langword="null"/> if the lock is not available.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorReaderWriterLocks.TryAcquireReadLockAsync"/>
     public static Task<ReaderWriterLockHandle?> TryAcquireReadLockAsync(
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).TryAcquireReadLockAsync(name, null, cancellationToken);
 
+    /// <summary>Acquires a write lock, waiting until it is available.</summary>
+    /// <param name="locks">The reader-writer locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the lock when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorReaderWriterLocks.AcquireWriteLockAsync"/>
     public static Task<ReaderWriterLockHandle> AcquireWriteLockAsync(
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).AcquireWriteLockAsync(name, null, cancellationToken);
 
+    /// <summary>Tries once to acquire a write lock, without waiting.</summary>
+    /// <param name="locks">The reader-writer locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that releases the lock when it is disposed, or <see langword="null"/> if the lock is not available.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorReaderWriterLocks.TryAcquireWriteLockAsync"/>
     public static Task<ReaderWriterLockHandle?> TryAcquireWriteLockAsync(
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).TryAcquireWriteLockAsync(name, null, cancellationToken);
 
+    /// <summary>Acquires a read lock with the exclusive right to upgrade, waiting until it is available.</summary>
+    /// <param name="locks">The reader-writer locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the lock when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorReaderWriterLocks.AcquireUpgradeableReadLockAsync"/>
     public static Task<ReaderWriterLockHandle> AcquireUpgradeableReadLockAsync(
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).AcquireUpgradeableReadLockAsync(name, null, cancellationToken);
 
+    /// <summary>Tries once to acquire a read lock with the exclusive right to upgrade, without waiting.</summary>
+    /// <param name="locks">The reader-writer locks of a client or session.</param>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that releases the lock when it is disposed, or <see langword="null"/> if the lock is not available.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorReaderWriterLocks.TryAcquireUpgradeableReadLockAsync"/>
     public static Task<ReaderWriterLockHandle?> TryAcquireUpgradeableReadLockAsync(
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).TryAcquireUpgradeableReadLockAsync(name, null, cancellationToken);
 
-    /// <summary>Waits for one permit.</summary>
+    /// <summary>Acquires one permit of a semaphore, waiting until it is available.</summary>
+    /// <param name="semaphores">The semaphores of a client or session.</param>
+    /// <param name="name">The name of the semaphore.</param>
+    /// <param name="limit">
+    /// The total number of permits. All concurrent users of the semaphore must specify the same limit.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the permit when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorSemaphores.AcquireAsync"/>
     public static Task<SemaphoreHandle> AcquireAsync(
         this CoordinatorSemaphores semaphores, string name, int limit, CancellationToken cancellationToken) =>
         Given(semaphores).AcquireAsync(name, limit, 1, null, cancellationToken);
 
-    /// <summary>Tries once to get one permit.</summary>
+    /// <summary>Tries once to acquire one permit of a semaphore, without waiting.</summary>
+    /// <param name="semaphores">The semaphores of a client or session.</param>
+    /// <param name="name">The name of the semaphore.</param>
+    /// <param name="limit">
+    /// The total number of permits. All concurrent users of the semaphore must specify the same limit.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that releases the permit when it is disposed, or <see langword="null"/> if no permit is available.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorSemaphores.TryAcquireAsync"/>
     public static Task<SemaphoreHandle?> TryAcquireAsync(
         this CoordinatorSemaphores semaphores, string name, int limit, CancellationToken cancellationToken) =>
         Given(semaphores).TryAcquireAsync(name, limit, 1, null, cancellationToken);
 
+    /// <summary>Joins an election and waits until the caller becomes its leader.</summary>
+    /// <param name="elections">The elections of a client or session.</param>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="value">The value that observers see for the leader, such as its address.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that resigns the leadership when it is disposed.</returns>
     /// <inheritdoc cref="CoordinatorElections.CampaignAsync"/>
     public static Task<LeadershipHandle> CampaignAsync(
         this CoordinatorElections elections, string name, string value, CancellationToken cancellationToken) =>
         Given(elections).CampaignAsync(name, value, null, cancellationToken);
 
+    /// <summary>Tries once to become the leader of an election, without waiting.</summary>
+    /// <param name="elections">The elections of a client or session.</param>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="value">The value that observers see for the leader, such as its address.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>
+    /// A handle that resigns the leadership when it is disposed, or <see langword="null"/> if the caller did not become
+    /// the leader.
+    /// </returns>
     /// <inheritdoc cref="CoordinatorElections.TryCampaignAsync"/>
     public static Task<LeadershipHandle?> TryCampaignAsync(
         this CoordinatorElections elections, string name, string value, CancellationToken cancellationToken) =>

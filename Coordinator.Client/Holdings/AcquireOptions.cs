@@ -4,79 +4,116 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// How something is acquired. A <see cref="TimeSpan"/> in its place is the <see cref="Wait"/> alone.
-/// </summary>
+/// <summary>Options that control how a lock, semaphore or leadership is acquired.</summary>
+/// <remarks>A <see cref="TimeSpan"/> converts implicitly to options that set only <see cref="Wait"/>.</remarks>
 public sealed record AcquireOptions
 {
-    /// <summary>
-    /// At most 1 day; zero: one try; <see cref="Timeout.InfiniteTimeSpan"/>: as long as it takes. Null: infinite for an
-    /// Acquire, one try for a TryAcquire.
-    /// </summary>
+    /// <summary>Gets the maximum time to wait for the grant.</summary>
+    /// <value>
+    /// At most one day. Zero tries once, and <see cref="Timeout.InfiniteTimeSpan"/> waits without limit. The default is
+    /// <see langword="null"/>, which means that the <c>Acquire</c> methods wait without limit and the <c>TryAcquire</c>
+    /// methods try once.
+    /// </value>
     public TimeSpan? Wait { get; init; }
 
     /// <summary>
-    /// The time after the grant at which the cluster revokes it and LostToken is canceled. The value must exceed
-    /// <see cref="CoordinatorClientOptions.DriftMargin"/> and be at most 1 day. Zero (the default) and
-    /// <see cref="Timeout.InfiniteTimeSpan"/> mean no limit.
+    /// Gets the time after the grant at which the cluster revokes it and <see cref="HoldingHandle.LostToken"/> is
+    /// canceled.
     /// </summary>
+    /// <value>
+    /// A time that exceeds <see cref="CoordinatorClientOptions.DriftMargin"/> and is at most one day. Zero (the
+    /// default) and <see cref="Timeout.InfiniteTimeSpan"/> mean no limit.
+    /// </value>
     /// <remarks>
-    /// Allow several round trips to the cluster. If three grants in a row expire before the client can return them,
-    /// the acquire fails with <see cref="ErrorCode.InvalidHoldTime"/>.
+    /// Allow several round trips to the cluster. If three grants in a row expire before the client can return them, the
+    /// acquire fails with <see cref="ErrorCode.InvalidHoldTime"/>.
     /// </remarks>
     public TimeSpan MaxHold { get; init; }
 
-    /// <summary>
-    /// If the holder's session expires, nobody gets it for so long, at most 1 minute: time for what the dead holder sent
-    /// to arrive. Not after a release.
-    /// </summary>
+    /// <summary>Gets the time for which the lock stays unavailable after the holder's session expires.</summary>
+    /// <value>At most one minute. The default is zero.</value>
+    /// <remarks>
+    /// The delay gives the last requests of a failed holder time to reach the protected resource. It does not apply
+    /// after a normal release.
+    /// </remarks>
     public TimeSpan LockDelay { get; init; }
 
     /// <summary>
-    /// Of exclusive locks: nobody else gets them before so long has passed since the grant, at most 1 day, though they are released or
-    /// their holder dies. So what is to be done once is not done again by instances that come to it a little later. Needs a cluster whose
-    /// upgrade to level 10 is confirmed; not together with <see cref="IsReentrant"/> or <see cref="KeepAfterRelease"/>.
+    /// Gets the minimum time after the grant of an exclusive lock in which no other caller can acquire it, even if the
+    /// holder releases it or fails.
     /// </summary>
+    /// <value>At most one day. The default is zero.</value>
     /// <remarks>
-    /// Time in which the cluster is down or has no leader does not count, so an outage extends the period.
+    /// <para>Use this option to prevent instances that start slightly later from repeating work that must run only
+    /// once. Time in which the cluster is down or has no leader does not count, so an outage extends the period.</para>
+    /// <para>The option requires a cluster whose upgrade to feature level 10 is confirmed. It cannot be combined with
+    /// <see cref="IsReentrant"/> or <see cref="KeepAfterRelease"/>.</para>
     /// </remarks>
-    /// <example><code>
+    /// <example>
+    /// <code>
     /// await using LockHandle? job = await client.Locks.TryAcquireAsync("jobs/nightly", new() { AtLeastFor = TimeSpan.FromMinutes(10) });
-    /// </code></example>
+    /// </code>
+    /// </example>
     public TimeSpan AtLeastFor { get; init; }
 
-    /// <summary>The holder's own words, shown to those who wait: at most 1 KiB.</summary>
+    /// <summary>Gets a description of the holder's work, which is shown to waiting callers.</summary>
+    /// <value>At most 1 KiB of text. The default is an empty string.</value>
     public string Label { get; init; } = "";
 
-    /// <summary>Shown beside the label. By default the current <see cref="Activity"/>'s id, if there is one.</summary>
+    /// <summary>Gets the trace ID that is shown with the <see cref="Label"/>.</summary>
+    /// <value>
+    /// The default is <see langword="null"/>, which uses the ID of the current <see cref="Activity"/>, if there is one.
+    /// </value>
     public string? TraceId { get; init; }
 
     /// <summary>
-    /// Of a lock: if this client's session holds it already, it is entered once more, and is free when all its handles
-    /// are released. Then it keeps no two tasks of this client apart.
+    /// Gets a value indicating whether the client's session can reenter a lock that it already holds.
     /// </summary>
+    /// <value>The default is <see langword="false"/>.</value>
+    /// <remarks>
+    /// A reentered lock is released when all of its handles are released. A reentrant lock does not provide mutual
+    /// exclusion between tasks of the same client.
+    /// </remarks>
     public bool IsReentrant { get; init; }
 
     /// <summary>
-    /// A wait that closes a cycle, in which each waits for what the next holds, or for what this client holds itself, is
-    /// refused with <see cref="ErrorCode.DeadlockDetected"/>. Only for who lets go of nothing while it waits: a client or
-    /// <see cref="CoordinatorSession"/> that one task uses. All who wait in the cycle have to say it. Otherwise such a wait goes
-    /// on, as another task may let go, and is logged. Null: as <see cref="CoordinatorClientOptions.RefusesDeadlocks"/>.
+    /// Gets a value indicating whether a wait that would deadlock is rejected with
+    /// <see cref="ErrorCode.DeadlockDetected"/>.
     /// </summary>
+    /// <value>
+    /// The default is <see langword="null"/>, which uses <see cref="CoordinatorClientOptions.RefusesDeadlocks"/>.
+    /// </value>
+    /// <remarks>
+    /// <para>A wait deadlocks if it closes a cycle of sessions that wait for each other, or if this client already
+    /// holds the lock. Every waiter in the cycle must set this option. Otherwise, the wait continues and is logged,
+    /// because another task might release the lock.</para>
+    /// <para>Set this option only if the caller releases nothing while it waits, that is, if only one task uses the
+    /// client or <see cref="CoordinatorSession"/>.</para>
+    /// </remarks>
     public bool? RefusesDeadlock { get; init; }
 
     /// <summary>
-    /// Of a single exclusive lock: when its handle is released, the client goes on holding it until another client wants it. Taken
-    /// again here meanwhile, it costs no message, and has the same <see cref="HoldingHandle.FencingToken"/>. Who wants it elsewhere
-    /// waits for this client's answer first, and while this client can't be reached it may be as long as its session lives. Not
-    /// together with <see cref="MaxHold"/>, <see cref="IsReentrant"/> or <see cref="RefusesDeadlock"/>; nor is such a lock part of a
-    /// deadlock that others have refused.
+    /// Gets a value indicating whether the client caches a single exclusive lock after its handle is released, until
+    /// another client requests it.
     /// </summary>
+    /// <value>The default is <see langword="false"/>.</value>
+    /// <remarks>
+    /// <para>Reacquiring a cached lock needs no network request and returns the same
+    /// <see cref="HoldingHandle.FencingToken"/>. Other clients must wait for this client to release the lock. If this
+    /// client is unreachable, they might wait until its session expires.</para>
+    /// <para>The option cannot be combined with <see cref="MaxHold"/>, <see cref="IsReentrant"/> or
+    /// <see cref="RefusesDeadlock"/>. Deadlock detection for other callers ignores cached locks.</para>
+    /// </remarks>
     public bool KeepAfterRelease { get; init; }
 
+    /// <summary>Converts a wait time to options that set only <see cref="Wait"/>.</summary>
+    /// <param name="wait">The maximum time to wait.</param>
+    /// <returns>The options.</returns>
     public static implicit operator AcquireOptions(TimeSpan wait) => FromTimeSpan(wait);
 
-    /// <summary>Only the wait.</summary>
+    /// <summary>Creates options that set only <see cref="Wait"/>.</summary>
+    /// <param name="wait">The maximum time to wait.</param>
+    /// <returns>The options.</returns>
     public static AcquireOptions FromTimeSpan(TimeSpan wait) => new() { Wait = wait };
 
     internal TimeSpan WaitOr(TimeSpan otherwise) => Wait ?? otherwise;
@@ -97,7 +134,7 @@ public sealed record AcquireOptions
         IsKept = KeepAfterRelease,
     };
 
-    // What somebody else has made of the current activity's id is no reason to refuse a lock.
+    // Other code controls the activity ID, so an invalid ID is dropped instead of failing the acquire.
     internal static string CurrentTraceId =>
         Activity.Current?.Id is { } id && ResourceName.LabelProblem(id) is null ? id : "";
 }

@@ -6,14 +6,20 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// What all kinds of holdings have in common: looking at them, and ending those of others. All members throw
-/// <see cref="ArgumentException"/> for a name that is none, <see cref="CoordinatorTimeoutException"/> if the cluster
-/// doesn't answer and nothing was done, <see cref="CoordinatorOutcomeUnknownException"/> if it may have been done, and
-/// <see cref="CoordinatorException"/> for any other refusal.
+/// The base class for locks, semaphores, elections and leases. It provides methods that inspect grants and release the
+/// grants of other clients.
 /// </summary>
+/// <remarks>
+/// All methods throw <see cref="ArgumentException"/> for an invalid name, <see cref="CoordinatorTimeoutException"/> if
+/// the cluster does not respond and nothing was changed, <see cref="CoordinatorOutcomeUnknownException"/> if a change
+/// might have been applied, and <see cref="CoordinatorException"/> if the request is rejected.
+/// </remarks>
 public abstract class CoordinatorHoldings
 {
-    /// <summary>Who has waited in vain is told so soon, also when nobody can say any more who was in the way.</summary>
+    /// <summary>
+    /// The maximum time spent looking up the holders after a wait times out, so that the caller still gets its
+    /// exception promptly.
+    /// </summary>
     private static readonly TimeSpan ReasonMax = TimeSpan.FromSeconds(2);
 
     private readonly HoldingKind _kind;
@@ -28,8 +34,10 @@ public abstract class CoordinatorHoldings
 
     internal ClientGroups Groups { get; }
 
-    /// <summary>Who holds the name, and who waits for it, in order: why somebody waits.</summary>
-    /// <returns>Null if nobody does either.</returns>
+    /// <summary>Gets the holders of a name and its waiters in queue order.</summary>
+    /// <param name="name">The name to describe.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The description, or <see langword="null"/> if the name has no holders or waiters.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<HoldingDescription?> DescribeAsync(string name, CancellationToken cancellationToken = default)
     {
@@ -37,29 +45,44 @@ public abstract class CoordinatorHoldings
         return await ReadDescriptionAsync(name, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// All names that start with <paramref name="prefix"/> and are held or waited for, in ordinal order, of all groups that
-    /// have such names. Read in pages: what changes meanwhile may or may not be seen.
-    /// </summary>
+    /// <summary>Lists the names that start with a prefix and have holders or waiters, across all groups.</summary>
+    /// <remarks>The list is read in pages, so it may or may not reflect concurrent changes.</remarks>
+    /// <param name="prefix">The name prefix. An empty prefix matches all names.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The descriptions, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<HoldingDescription> ListAsync(
         string prefix = "", CancellationToken cancellationToken = default) =>
         new CallerEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListInAsync, cancellationToken));
 
-    /// <summary>
-    /// As <see cref="ListAsync"/>, but only what somebody waits for. The silo looks for it, so that it comes soon, however much
-    /// is held.
-    /// </summary>
+    /// <summary>Lists the names that start with a prefix and have waiters, across all groups.</summary>
+    /// <remarks>
+    /// The server applies the filter, so this method is faster than <see cref="ListAsync"/> when many names are held.
+    /// </remarks>
+    /// <param name="prefix">The name prefix. An empty prefix matches all names.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The descriptions, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<HoldingDescription> ListWaitedForAsync(
         string prefix = "", CancellationToken cancellationToken = default) =>
         new CallerEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListWaitedForInAsync, cancellationToken));
 
     /// <summary>
-    /// Ends holdings of the name against their holders' will; those who wait are served. The holders are not waited for:
-    /// only their fencing tokens keep out what they still do. It is kept in the audit list.
+    /// Revokes the grants of a name without the consent of their holders, so that waiters can proceed.
     /// </summary>
-    /// <param name="reason">For the audit list: at most 1 KiB.</param>
-    /// <param name="fencingToken">Of the holding that is meant; null: all of the name.</param>
-    /// <returns>False if nobody held it.</returns>
+    /// <remarks>
+    /// The cluster does not wait for the holders to stop, so only fencing tokens protect against their remaining
+    /// writes. The release is recorded in the audit list (see <see cref="ListForcedReleasesAsync"/>).
+    /// </remarks>
+    /// <param name="name">The name to release.</param>
+    /// <param name="reason">The reason for the audit list, which can be at most 1 KiB long.</param>
+    /// <param name="fencingToken">
+    /// The fencing token of the grant to revoke, or <see langword="null"/> to revoke all grants of the name.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The release might still be applied.
+    /// </param>
+    /// <returns>
+    /// <see langword="true"/> if a grant was revoked, or <see langword="false"/> if the name was not held.
+    /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> ForceReleaseAsync(
         string name, string reason, long? fencingToken = null, CancellationToken cancellationToken = default)
@@ -69,11 +92,22 @@ public abstract class CoordinatorHoldings
         return await InterveneAsync(name, new Command { ForceRelease = force }, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Asks the holders of the name to let go. They may; it is shown in descriptions, their handles'
-    /// <see cref="HoldingHandle.ReleaseRequested"/> is cancelled, and nothing else changes. The holder of a lease is not told.
-    /// </summary>
-    /// <inheritdoc cref="ForceReleaseAsync"/>
+    /// <summary>Requests that the holders of a name release it voluntarily.</summary>
+    /// <remarks>
+    /// The request cancels <see cref="HoldingHandle.ReleaseRequested"/> on the holders' handles and appears in
+    /// descriptions. The holders can ignore it. The holder of a lease is not notified.
+    /// </remarks>
+    /// <param name="name">The name to release.</param>
+    /// <param name="reason">The reason that the holders see, which can be at most 1 KiB long.</param>
+    /// <param name="fencingToken">
+    /// The fencing token of one grant, or <see langword="null"/> to address all holders of the name.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The request might still be delivered.
+    /// </param>
+    /// <returns>
+    /// <see langword="true"/> if the request was recorded, or <see langword="false"/> if the name was not held.
+    /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> RequestReleaseAsync(
         string name, string reason, long? fencingToken = null, CancellationToken cancellationToken = default)
@@ -84,9 +118,11 @@ public abstract class CoordinatorHoldings
     }
 
     /// <summary>
-    /// The audit lists of forced releases of this kind, group by group, each with the oldest first. The cluster keeps a
-    /// bounded number.
+    /// Lists the audit entries for forced releases of this kind of grant. The cluster retains a limited number of
+    /// entries.
     /// </summary>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The entries, ordered by group and then from oldest to newest.</returns>
     public virtual IAsyncEnumerable<ForcedReleaseEntry> ListForcedReleasesAsync(
         CancellationToken cancellationToken = default) =>
         new CallerEnumerable<ForcedReleaseEntry>(ListForcedReleasesInOrderAsync(cancellationToken));
@@ -109,10 +145,10 @@ public abstract class CoordinatorHoldings
         }
         string blocked = description?.Name ?? names[0];
         return new LockNotAcquiredException(
-            blocked, $"\"{blocked}\" was not free within {wait}. {description}".TrimEnd(), description);
+            blocked, $"\"{blocked}\" was not acquired within {wait}. {description}".TrimEnd(), description);
     }
 
-    // That the wait is over is certain already: a reason that can't be read must not become another outcome.
+    // The wait has already timed out. A failure to read the holders must not change that outcome.
     private async Task<HoldingDescription?> WhyAsync(string name, TimeSpan giveUpAt, CancellationToken cancellationToken)
     {
         try
@@ -190,7 +226,7 @@ public abstract class CoordinatorHoldings
         {
             Query query = new() { FindHoldings = find.Clone() };
             page = await Groups.ReadAsync(query, Scope.OfGroup(group), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-            // A silo of an earlier program, which can't look for it.
+            // The server runs an older version that cannot filter by waiters, so filter in the client.
             if (page.Error == ErrorCode.InvalidRequest)
             {
                 await foreach (HoldingDescription holding in ListInAsync(group, prefix, cancellationToken).ConfigureAwait(false))
@@ -202,7 +238,7 @@ public abstract class CoordinatorHoldings
             }
             foreach (LockInfo info in page.Locks)
                 yield return HoldingDescription.Of(info);
-            // A page without any says too how far the silo has looked.
+            // Even an empty page reports how far the server has searched.
             (find.AfterName, find.AfterKind) = (page.LastName, page.LastKind);
         }
         while (page.More);
@@ -230,7 +266,8 @@ public abstract class CoordinatorHoldings
         while (page.More && page.ForcedReleases.Count > 0);
     }
 
-    /// <returns>False if nobody holds the name, or waits for it.</returns>
+    /// <summary>Executes a command that affects the holders of a name.</summary>
+    /// <returns><see langword="false"/> if the name has no holders or waiters.</returns>
     private protected async Task<bool> InterveneAsync(string name, Command command, CancellationToken cancellationToken)
     {
         CommandResult result = await Groups

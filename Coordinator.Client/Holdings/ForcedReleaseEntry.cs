@@ -2,39 +2,46 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>An entry of the audit list: a holding that was ended against its holder's will.</summary>
+/// <summary>Represents an audit entry for a grant that was released by force.</summary>
 public sealed record ForcedReleaseEntry
 {
-    /// <summary>That of the name: its audit list is the one that this is from.</summary>
+    /// <summary>Gets the group that the name and this audit entry belong to.</summary>
     public int Group { get; init; }
 
-    /// <summary>Counts up in each group.</summary>
+    /// <summary>Gets the sequence number of the entry, which increases within each group.</summary>
     public long Number { get; init; }
 
+    /// <summary>Gets the kind of the released grant.</summary>
     public HoldingKind Kind { get; init; }
 
+    /// <summary>Gets the name that was released.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>When, by the clock of the leader's silo; null: before the cluster noted times.</summary>
+    /// <summary>
+    /// Gets the time of the release according to the leading server's clock, or <see langword="null"/> if the release
+    /// happened before the cluster recorded times.
+    /// </summary>
     public DateTimeOffset? At { get; init; }
 
-    /// <summary>How long ago, in log time.</summary>
+    /// <summary>Gets the log time that has elapsed since the release.</summary>
     public TimeSpan Ago { get; init; }
 
-    /// <summary>The holder's; 0: a lease.</summary>
+    /// <summary>Gets the ID of the holder's session, or 0 for a lease.</summary>
     public long SessionId { get; init; }
 
-    /// <summary>What the holder's session said about itself.</summary>
+    /// <summary>Gets the metadata of the holder's session.</summary>
     public string SessionMetadata { get; init; } = "";
 
+    /// <summary>Gets the fencing token of the released grant.</summary>
     public long FencingToken { get; init; }
 
-    /// <summary>The holder's; of a lease: its owner.</summary>
+    /// <summary>Gets the holder's label, or the owner for a lease.</summary>
     public string Label { get; init; } = "";
 
-    /// <summary>Who forced it, as the silo knows them.</summary>
+    /// <summary>Gets the identity of the caller that forced the release, as determined by the server.</summary>
     public string Caller { get; init; } = "";
 
+    /// <summary>Gets the reason that the caller gave for the release.</summary>
     public string Reason { get; init; } = "";
 
     internal static ForcedReleaseEntry Of(ForcedRelease forced, int group) => new()

@@ -2,37 +2,48 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>Who holds a name and who waits for it. Times are the cluster's log time, which never runs ahead of real time.</summary>
+/// <summary>
+/// Describes the holders and waiters of a name. Durations are measured in the cluster's log time, which never runs
+/// ahead of real time.
+/// </summary>
 public sealed record HoldingDescription
 {
+    /// <summary>Gets the kind of the resource.</summary>
     public required HoldingKind Kind { get; init; }
 
+    /// <summary>Gets the name of the resource.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Of a semaphore: its permits in all; otherwise 0.</summary>
+    /// <summary>Gets the total number of permits of a semaphore, or 0 for other kinds.</summary>
     public int Limit { get; init; }
 
-    /// <summary>For so long nobody is granted it, because its last holder died, or wanted it held for so long at least; usually zero.</summary>
+    /// <summary>
+    /// Gets the remaining time for which the name cannot be granted because of its last holder's
+    /// <see cref="AcquireOptions.LockDelay"/> or <see cref="AcquireOptions.AtLeastFor"/>. The value is usually zero.
+    /// </summary>
     public TimeSpan Delay { get; init; }
 
-    /// <summary>The lowest token first.</summary>
+    /// <summary>Gets the holders, in ascending order of their fencing tokens.</summary>
     public IReadOnlyList<HolderDescription> Holders { get; init; } = [];
 
-    /// <summary>So many hold it besides <see cref="Holders"/>, which has tens of thousands at the most.</summary>
+    /// <summary>
+    /// Gets the number of holders that are omitted from <see cref="Holders"/>, which is limited to tens of thousands of
+    /// entries.
+    /// </summary>
     public int HoldersLeftOut { get; init; }
 
-    /// <summary>The first in the queue first.</summary>
+    /// <summary>Gets the waiters, in queue order.</summary>
     public IReadOnlyList<WaiterDescription> Waiters { get; init; } = [];
 
-    /// <summary>So many wait besides <see cref="Waiters"/>.</summary>
+    /// <summary>Gets the number of waiters that are omitted from <see cref="Waiters"/>.</summary>
     public int WaitersLeftOut { get; init; }
 
-    /// <summary>In one line, for a person.</summary>
+    /// <summary>Returns a one-line summary of the holders and waiters.</summary>
+    /// <returns>The summary, which is intended for display.</returns>
     public override string ToString() =>
-        $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "nobody" : string.Join(", ", Holders))}"
-        + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
-        + (Delay > TimeSpan.Zero ? $"it is kept from everybody for {Delay} more, after its last holder; " : "")
-        + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "waits" : "wait")} for it.";
+        $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "no one" : string.Join(", ", Holders))}" + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
+        + (Delay > TimeSpan.Zero ? $"it is unavailable for another {Delay} after its last holder; " : "")
+        + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "request is" : "requests are")} waiting.";
 
     internal static HoldingDescription Of(LockInfo info) => new()
     {
@@ -47,54 +58,67 @@ public sealed record HoldingDescription
     };
 }
 
-/// <summary>One who holds.</summary>
+/// <summary>Describes a holder of a lock, semaphore, leadership or lease.</summary>
 public sealed record HolderDescription
 {
-    /// <summary>0: the holder of a lease.</summary>
+    /// <summary>Gets the ID of the holder's session, or 0 for a lease.</summary>
     public long SessionId { get; init; }
 
+    /// <summary>Gets the fencing token of the grant.</summary>
     public long FencingToken { get; init; }
 
-    /// <summary>As in <see cref="HoldingHandle.Floor"/>.</summary>
+    /// <summary>Gets the token floor of the grant. See <see cref="HoldingHandle.Floor"/>.</summary>
     public long Floor { get; init; }
 
-    /// <summary>Since the grant.</summary>
+    /// <summary>Gets the time that has elapsed since the grant.</summary>
     public TimeSpan Held { get; init; }
 
-    /// <summary>When it was granted, by the clock of the leader's silo; null: before the cluster noted times.</summary>
+    /// <summary>
+    /// Gets the time of the grant according to the leading server's clock, or <see langword="null"/> if the grant
+    /// happened before the cluster recorded times.
+    /// </summary>
     public DateTimeOffset? Since { get; init; }
 
-    /// <summary>Until the maximum hold has passed, or the lease expires; null: neither.</summary>
+    /// <summary>
+    /// Gets the time until the maximum hold time ends or the lease expires, or <see langword="null"/> if the grant has
+    /// no time limit.
+    /// </summary>
     public TimeSpan? Remaining { get; init; }
 
+    /// <summary>Gets a value indicating whether the holder is a reader.</summary>
     public bool IsShared { get; init; }
 
-    /// <summary>Shared, with the right to an upgrade.</summary>
+    /// <summary>Gets a value indicating whether the lock is a read lock with the right to upgrade.</summary>
     public bool IsUpgradeable { get; init; }
 
-    /// <summary>Of a semaphore.</summary>
+    /// <summary>Gets the number of semaphore permits that are held.</summary>
     public int Permits { get; init; }
 
-    /// <summary>How often its session has entered it.</summary>
+    /// <summary>Gets the number of times that the holder's session has entered the lock.</summary>
     public int Holds { get; init; }
 
-    /// <summary>The holder's own words; of a lease: its owner.</summary>
+    /// <summary>Gets the holder's label, or the owner for a lease.</summary>
     public string Label { get; init; } = "";
 
+    /// <summary>Gets the trace ID of the acquire, or an empty string if it had none.</summary>
     public string TraceId { get; init; } = "";
 
-    /// <summary>What the holder's session says about itself: by default the client's machine and process.</summary>
+    /// <summary>
+    /// Gets the metadata of the session, which is the client's machine name and process ID by default.
+    /// </summary>
     public string SessionMetadata { get; init; } = "";
 
-    /// <summary>Of an election: what the leader publishes.</summary>
+    /// <summary>Gets the value that the leader publishes, for an election.</summary>
     public string Value { get; init; } = "";
 
-    /// <summary>Somebody asked the holder to let go.</summary>
+    /// <summary>Gets a value indicating whether the holder has received a request to release the grant.</summary>
     public bool IsReleaseRequested { get; init; }
 
+    /// <summary>Gets the reason for the release request, or an empty string if no release was requested.</summary>
     public string ReleaseReason { get; init; } = "";
 
-    /// <summary>In a few words, for a person.</summary>
+    /// <summary>Returns a short summary of the holder.</summary>
+    /// <returns>The summary, which is intended for display.</returns>
     public override string ToString()
     {
         string who = SessionId == 0 ? "a lease" : $"session {SessionId}";
@@ -123,39 +147,45 @@ public sealed record HolderDescription
     };
 }
 
-/// <summary>One who waits.</summary>
+/// <summary>Describes a request that is waiting for a lock, semaphore or leadership.</summary>
 public sealed record WaiterDescription
 {
+    /// <summary>Gets the ID of the waiting session.</summary>
     public long SessionId { get; init; }
 
-    /// <summary>Since the request reached the log.</summary>
+    /// <summary>Gets the time that has elapsed since the request was written to the log.</summary>
     public TimeSpan Waited { get; init; }
 
-    /// <summary>Until the wait ends; null: it has no end.</summary>
+    /// <summary>Gets the time until the wait times out, or <see langword="null"/> if it has no limit.</summary>
     public TimeSpan? Remaining { get; init; }
 
+    /// <summary>Gets a value indicating whether the request is for a read lock.</summary>
     public bool IsShared { get; init; }
 
     /// <inheritdoc cref="HolderDescription.IsUpgradeable"/>
     public bool IsUpgradeable { get; init; }
 
-    /// <summary>Holds it shared, and wants it exclusive.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the waiter holds a read lock and is upgrading it to a write lock.
+    /// </summary>
     public bool IsUpgrade { get; init; }
 
-    /// <summary>Of a semaphore.</summary>
+    /// <summary>Gets the number of semaphore permits that are requested.</summary>
     public int Permits { get; init; }
 
-    /// <summary>How many names it waits for at once.</summary>
+    /// <summary>Gets the number of names that the request acquires together.</summary>
     public int Names { get; init; }
 
+    /// <summary>Gets the label of the request.</summary>
     public string Label { get; init; } = "";
 
+    /// <summary>Gets the trace ID of the request, or an empty string if it has none.</summary>
     public string TraceId { get; init; } = "";
 
     /// <inheritdoc cref="HolderDescription.SessionMetadata"/>
     public string SessionMetadata { get; init; } = "";
 
-    /// <summary>Of an election: what the candidate would publish.</summary>
+    /// <summary>Gets the value that the candidate will publish as the leader, for an election.</summary>
     public string Value { get; init; } = "";
 
     internal static WaiterDescription Of(LockWaiter waiter) => new()

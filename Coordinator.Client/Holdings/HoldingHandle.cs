@@ -7,11 +7,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Something that was granted to a session of this client, and is held until it is released or lost. Holding it never
-/// excludes others by itself: whoever stores something under it passes <see cref="FencingToken"/> along, and the store
-/// refuses a lower one than it has seen. Keep the handle for as long as you work under it, and dispose it: once nothing refers to
-/// it any more it is lost, and released when it is collected.
+/// Represents a lock, semaphore permit or leadership that a session holds until it is released or lost.
 /// </summary>
+/// <remarks>
+/// <para>A handle alone cannot stop a former holder from writing. Pass <see cref="FencingToken"/> with each write, and
+/// have the store reject tokens that are lower than the highest token it has seen.</para>
+/// <para>Keep a reference to the handle while you work, and dispose it afterward. If the handle is garbage-collected,
+/// the grant is lost and the client releases it.</para>
+/// </remarks>
 public abstract class HoldingHandle : IAsyncDisposable, IDisposable
 {
     private readonly LossMonitor _monitor;
@@ -28,7 +31,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
         _release = new Lazy<Task>(BeginRelease);
     }
 
-    /// <summary>For tests that put their own in its place.</summary>
+    /// <summary>Initializes a new instance of the <see cref="HoldingHandle"/> class for mocking.</summary>
     protected HoldingHandle()
     {
         Runtime = null!;
@@ -38,59 +41,85 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
         _release = null!;
     }
 
+    /// <summary>
+    /// Gets the name of the resource. If several locks were acquired together, this is the first name.
+    /// </summary>
     public virtual string Name => Holding.Name;
 
-    /// <summary>The log index of the grant: grows with each exclusive grant of the name.</summary>
+    /// <summary>
+    /// Gets the fencing token, which is the log index of the grant. It increases with each exclusive grant of the name.
+    /// </summary>
     public virtual long FencingToken => Holding.Grant.Token;
 
-    /// <summary>
-    /// The lowest token still held on the name when this was granted: its own if it is exclusive. A guard keeps the
-    /// highest floor that it has seen and refuses tokens below it.
-    /// </summary>
+    /// <summary>Gets the lowest fencing token that was still held for the name when this grant was made.</summary>
+    /// <remarks>
+    /// For an exclusive grant, the floor equals <see cref="FencingToken"/>. A protected resource records the highest
+    /// floor that it has seen and rejects tokens below it.
+    /// </remarks>
     public virtual long Floor => Holding is null ? FencingToken : Holding.Grant.Floors[0];
 
-    /// <summary>The session that holds it.</summary>
+    /// <summary>Gets the ID of the session that holds the grant.</summary>
     public virtual long SessionId => Holding.Session.Id;
 
-    /// <summary>
-    /// Cancelled when it can no longer be counted on: the session was lost, its deadline passed without an answer from
-    /// the cluster, the maximum hold is over, somebody forced its release, or it was handed over. Never by a release. To ask for
-    /// it looks at the clocks; if only the wall clock has passed the deadline, it waits for the cluster's word, for 1 s at most.
-    /// </summary>
+    /// <summary>Gets a token that is canceled when the grant is lost.</summary>
+    /// <remarks>
+    /// <para>A grant is lost when its session ends, when its deadline passes without a response from the cluster, when
+    /// its maximum hold time ends, when it is released by force, or when the leadership is handed over. A normal
+    /// release does not cancel the token.</para>
+    /// <para>Reading the property checks the clocks. If only the wall clock has passed the deadline, the property
+    /// blocks for up to 1 second until the cluster confirms the session.</para>
+    /// </remarks>
     public virtual CancellationToken LostToken => _monitor.CheckedLostToken();
 
     /// <summary>
-    /// Whether it is certainly held, by a look at the clocks now; a token that was linked to <see cref="LostToken"/> may hear
-    /// of a loss a moment later. See there for when this waits. False after a release.
+    /// Gets a value indicating whether the grant is certainly still held, based on the current time. The value is
+    /// <see langword="false"/> after a release.
     /// </summary>
+    /// <remarks>
+    /// A token that is linked to <see cref="LostToken"/> can be canceled slightly later than this property changes. The
+    /// property can block briefly, as described for <see cref="LostToken"/>.
+    /// </remarks>
     public virtual bool IsHeld => _release is not { IsValueCreated: true } && !LostToken.IsCancellationRequested;
 
     /// <summary>
-    /// Cancelled when somebody asks that it be released; nothing else has changed then. <see cref="ReleaseReason"/> says
-    /// why.
+    /// Gets a token that is canceled when another client requests the release of the grant. The grant remains held, and
+    /// <see cref="ReleaseReason"/> contains the reason.
     /// </summary>
     public virtual CancellationToken ReleaseRequested => _monitor.ReleaseRequested;
 
-    /// <summary>Null while nobody asks.</summary>
+    /// <summary>
+    /// Gets the reason for the release request, or <see langword="null"/> if no release was requested.
+    /// </summary>
     public virtual string? ReleaseReason => _monitor.ReleaseReason;
 
     /// <summary>
-    /// Until when it is certainly held if nothing more is heard from the cluster; moves on with each answered keep-alive,
-    /// up to the end of the maximum hold, and is in the past once it is lost.
+    /// Gets the time until which the grant is guaranteed to be held without further contact with the cluster.
     /// </summary>
+    /// <remarks>
+    /// The time advances with each confirmed keep-alive, up to the end of the maximum hold time. It is in the past
+    /// after the grant is lost.
+    /// </remarks>
     public virtual DateTimeOffset ValidUntil => _monitor.ValidUntil;
 
-    /// <summary>As <see cref="LostToken"/>, and no callback of that one, which may block, holds it up.</summary>
+    /// <summary>
+    /// A token like <see cref="LostToken"/> whose cancellation cannot be delayed by blocking <see cref="LostToken"/>
+    /// callbacks.
+    /// </summary>
     internal CancellationToken LostApart => _monitor is null ? LostToken : _monitor.LostApart;
 
-    /// <summary>If the client ends before this is released, it is not given back: it ends with its session's time to live.</summary>
+    /// <summary>
+    /// Prevents the client's shutdown from releasing the grant. If it is still held then, it expires with the session's
+    /// time to live.
+    /// </summary>
     internal void OutlastClient()
     {
         if (Holding is not null)
             Holding.IsLeftToExpire = true;
     }
 
-    /// <summary>Nothing was done under it: released, it is free at once, however long it was to be held at least.</summary>
+    /// <summary>
+    /// Marks the grant as unused, so that a release frees it immediately regardless of its minimum hold time.
+    /// </summary>
     internal void LeaveUnused() => Holding.IsHandedOut = false;
 
     private protected bool HasReleaseStarted => _release is { IsValueCreated: true };
@@ -101,18 +130,24 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
 
     internal IReadOnlyList<long> Floors => Holding.Grant.Floors;
 
-    /// <summary>To be called right before a write: throws unless <see cref="IsHeld"/>.</summary>
-    /// <exception cref="OperationCanceledException">It is lost, or was released.</exception>
+    /// <summary>
+    /// Throws an exception if <see cref="IsHeld"/> is <see langword="false"/>. Call this method immediately before a
+    /// write.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The grant was lost or released.</exception>
     public virtual void ThrowIfLost()
     {
         if (!IsHeld)
-            throw new OperationCanceledException($"\"{Name}\" is not held any more.", LostToken);
+            throw new OperationCanceledException($"\"{Name}\" is no longer held.", LostToken);
     }
 
-    /// <summary>
-    /// Runs work while this handle is held. The work receives a token that is canceled when the handle is lost or
+    /// <summary>Runs work while this handle is held.</summary>
+    /// <param name="work">
+    /// The work to run. It receives a token that is canceled when the handle is lost or
     /// <paramref name="cancellationToken"/> is canceled.
-    /// </summary>
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the work.</param>
+    /// <returns>A task that completes when the work has ended.</returns>
     /// <exception cref="LockLostException">
     /// The handle was already lost or released, and the work did not start. Or the handle was lost before the work
     /// ended, even if the work returned normally. If the work failed, its exception is the inner exception.
@@ -120,17 +155,22 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
         WorkWhileHeld.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
-    /// <summary>
-    /// Gives it back; done when the cluster has confirmed it. May be called again. Doesn't fail when it is lost already;
-    /// nor when the cluster doesn't answer within the request time-out: the client goes on trying, and the session's end
-    /// releases it at the latest.
-    /// </summary>
-    /// <param name="cancellationToken">Ends the wait for the confirmation, not the release.</param>
+    /// <summary>Releases the grant. You can call this method more than once.</summary>
+    /// <remarks>
+    /// The method does not throw if the grant is already lost, or if the cluster does not respond within the request
+    /// timeout. The client continues to retry in the background, and the end of the session releases the grant at the
+    /// latest.
+    /// </remarks>
+    /// <param name="cancellationToken">A token that cancels the wait for the confirmation, but not the release.</param>
+    /// <returns>
+    /// A task that completes when the cluster has confirmed the release or the request has timed out.
+    /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task ReleaseAsync(CancellationToken cancellationToken = default) =>
         await _release.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary><see cref="ReleaseAsync"/>.</summary>
+    /// <summary>Releases the grant by calling <see cref="ReleaseAsync"/>.</summary>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
@@ -145,13 +185,14 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Asks the cluster, however sure the clocks are: for who can't tell by its token alone whether somebody else has come since.
+    /// Queries the cluster for whether the grant is still held, regardless of the local clocks. It serves callers that
+    /// cannot detect a later holder from the fencing token alone.
     /// </summary>
-    /// <returns>Null: there is no answer.</returns>
+    /// <returns>Whether the grant is held, or <see langword="null"/> if the cluster did not respond.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<bool?> IsHeldInLogAsync(CancellationToken cancellationToken)
     {
-        // A test's own handle has no cluster, and a machine that a test has stopped hears nothing.
+        // A mock handle has no cluster, and a platform that a test has paused receives no responses.
         if (Holding is null || Runtime.Platform is { HearsNothing: true })
             return null;
         using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LostToken);
@@ -175,7 +216,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     {
         ResourceKey key = Holding.Request.KeyOf(part);
         Query query = new() { GetLock = new GetLock { Kind = key.Kind, Name = key.Name, SessionId = SessionId } };
-        // A probe: it is no less true while the client has many other requests open.
+        // Send a probe, so that the check also works when the client is at its limit of open requests.
         Completion completion = await Runtime.RunAsync(new QueryOperation(query) { IsProbe = true }, cancellationToken).ConfigureAwait(false);
         return ((Completion.Read)completion).Answer.Locks.SelectMany(described => described.Holders)
             .Any(holder => holder.SessionId == SessionId && holder.Token == FencingToken);

@@ -1,16 +1,20 @@
 namespace Coordinator.Client;
 
-/// <summary>
-/// Options of work that is done under a holding, such as a scheduled job. Packages with extensions for them, such as FenceWrites of
-/// Coordinator.Fences.EntityFrameworkCore, call this.
-/// </summary>
+/// <summary>Defines options for work that runs under a lock or leadership, such as a scheduled job.</summary>
+/// <remarks>
+/// Extension methods in other packages, such as <c>FenceWrites</c> in Coordinator.Fences.EntityFrameworkCore, use this
+/// interface.
+/// </remarks>
 public interface IGuardedWorkOptions
 {
-    /// <summary>Calls <paramref name="begin"/> each time before the work begins, and disposes of what it returns when the work has ended.</summary>
-    /// <param name="begin">Gets the services of the work's own scope, and what it holds.</param>
+    /// <summary>
+    /// Registers a callback that runs before each execution of the work. The object that it returns is disposed when
+    /// the work ends.
+    /// </summary>
+    /// <param name="begin">The callback, which receives the work's scoped services and the handle of its grant.</param>
     /// <param name="check">
-    /// Called once when the host starts, with a scope's services: throws <see cref="InvalidOperationException"/> if the application isn't set up
-    /// for it.
+    /// An optional callback that runs once at host startup with scoped services. It throws
+    /// <see cref="InvalidOperationException"/> if the application is not configured correctly.
     /// </param>
     void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null);
 }

@@ -5,22 +5,24 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <content>What instances do that run jobs: for the packages that do it for them.</content>
 public partial class CoordinatorJobs
 {
-    /// <summary>As the cluster shows this client where it runs a job.</summary>
+    /// <summary>The instance name that the cluster shows for this client's job runs.</summary>
     internal string Instance => _groups.Options.ClientName;
 
-    /// <summary>Jobs of one group are followed together. Waits for the cluster to say how many it has.</summary>
+    /// <summary>
+    /// Returns the group of a job, waiting for the group count if necessary. Jobs in the same group are observed
+    /// together.
+    /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken) =>
         GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
 
     /// <summary>
-    /// Says that this client can run the job by that schedule. Its session follows the job from then on, also if another schedule has taken
-    /// this one's place.
+    /// Registers this client as an instance that can run the job with the given schedule. The session then follows the
+    /// job, even if a newer schedule has replaced this one.
     /// </summary>
-    /// <returns>The session.</returns>
+    /// <returns>The ID of the session.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<long> FollowAsync(PutJob put, CancellationToken cancellationToken)
     {
@@ -30,15 +32,18 @@ public partial class CoordinatorJobs
         return answer.Result.Error switch
         {
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
-            // Valid by this client's rules: a silo that finds it invalid runs a program that knows no jobs.
+            // The request passed the client's validation, so a server that finds it invalid runs a version without
+            // jobs.
             ErrorCode.InvalidRequest => throw Refusal.Of(ErrorCode.MemberNotUpgraded, ""),
             _ => throw Refusal.Of(answer.Result.Error, answer.Message, quota: answer.Result.Quota),
         };
     }
 
-    /// <summary>For a command that ends soon: says when the job is due, and does not follow it.</summary>
-    /// <returns>The schedule's version.</returns>
-    /// <exception cref="CoordinatorException"><see cref="ErrorCode.ScheduleReplaced"/>: a later one is in force.</exception>
+    /// <summary>Registers a job's schedule without following the job, for a short-lived command.</summary>
+    /// <returns>The version of the schedule.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The code is <see cref="ErrorCode.ScheduleReplaced"/> if a newer schedule is in effect.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<long> PutOnceAsync(PutJob put, CancellationToken cancellationToken)
     {
@@ -48,7 +53,7 @@ public partial class CoordinatorJobs
         return result.Error == ErrorCode.Ok ? result.Token : throw Refusal.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
-    /// <summary>As <see cref="GetAsync"/>, in the words of the cluster.</summary>
+    /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)
     {
@@ -58,19 +63,21 @@ public partial class CoordinatorJobs
     }
 
     /// <summary>
-    /// All jobs that the session follows, as they are now, and then each that has changed, or that it follows no more. Goes on over lost
-    /// connections; ends with <see cref="ErrorCode.SessionNotFound"/> when the session has ended.
+    /// Streams the current state of all jobs that the session follows, and then each job that changes or is no longer
+    /// followed. The stream resumes after a lost connection and fails with <see cref="ErrorCode.SessionNotFound"/> when
+    /// the session ends.
     /// </summary>
     internal IAsyncEnumerable<StreamItem.Jobs> ObserveAsync(int group, long sessionId, CancellationToken cancellationToken) =>
         new CallerEnumerable<StreamItem.Jobs>(ChangesAsync(group, sessionId, cancellationToken));
 
     /// <summary>
-    /// Starts a run, if nobody has started it before. To cancel the wait for the answer could lose the run: the log may have granted it.
+    /// Starts a run unless another instance has already started it. The call cannot be canceled, because the log might
+    /// already have granted the run, which would then be lost.
     /// </summary>
-    /// <param name="scheduledFor">As the schedule has it, in its time zone.</param>
-    /// <param name="attempt">From 1 on.</param>
-    /// <returns>Null: the lock is held.</returns>
-    /// <exception cref="CoordinatorException">Its code says why the run can't be started.</exception>
+    /// <param name="scheduledFor">The due time in the schedule's time zone.</param>
+    /// <param name="attempt">The one-based attempt number.</param>
+    /// <returns>The run, or <see langword="null"/> if the job's lock is held.</returns>
+    /// <exception cref="CoordinatorException">The run cannot be started. The code gives the reason.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<JobRun?> TryStartAsync(string name, StartRun run, DateTimeOffset scheduledFor, int attempt)
     {

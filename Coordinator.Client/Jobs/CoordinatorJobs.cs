@@ -5,11 +5,12 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Scheduled jobs, as people see and steer them. Instances of an application put them and run them: the package Coordinator.Hosting does
-/// that. A run holds the exclusive lock with the job's name, so <see cref="CoordinatorLocks"/> can describe it and end it, too. Members throw
-/// what those of <see cref="CoordinatorHoldings"/> do.
-/// </summary>
+/// <summary>Inspects and controls scheduled jobs.</summary>
+/// <remarks>
+/// Application instances register and run jobs through the Coordinator.Hosting package. A run holds the exclusive lock
+/// with the job's name, so you can also use <see cref="CoordinatorLocks"/> to describe or stop it. The methods throw
+/// the same exceptions as those of <see cref="CoordinatorHoldings"/>.
+/// </remarks>
 public partial class CoordinatorJobs
 {
     private const int PastRunsMax = 20;
@@ -18,19 +19,26 @@ public partial class CoordinatorJobs
 
     internal CoordinatorJobs(ClientGroups groups) => _groups = groups;
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorJobs"/> class for mocking.</summary>
     protected CoordinatorJobs() => _groups = null!;
 
-    /// <summary>
-    /// All jobs whose names begin with <paramref name="prefix"/>, in ordinal order, of all groups that have such names; without their past
-    /// runs but the last. Read in pages: what changes meanwhile may or may not be seen.
-    /// </summary>
-    /// <param name="abandoned">Also those that instances had in their code, and none has now.</param>
+    /// <summary>Lists the jobs whose names start with a prefix, across all groups.</summary>
+    /// <remarks>
+    /// Each description includes only the latest past run. The list is read in pages, so it may or may not reflect
+    /// concurrent changes.
+    /// </remarks>
+    /// <param name="prefix">The name prefix. An empty prefix matches all jobs.</param>
+    /// <param name="abandoned"><see langword="true"/> to include jobs that no instance registers anymore.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The jobs, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<JobDescription> ListAsync(
         string prefix = "", bool abandoned = false, CancellationToken cancellationToken = default) =>
         new CallerEnumerable<JobDescription>(ListInOrderAsync(prefix, abandoned, cancellationToken));
 
-    /// <summary>One job with its past runs, as many as the cluster keeps: 20.</summary>
-    /// <returns>Null if there is no such job.</returns>
+    /// <summary>Gets a job with up to 20 of its past runs.</summary>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The job, or <see langword="null"/> if it does not exist.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<JobDescription?> GetAsync(string name, CancellationToken cancellationToken = default)
     {
@@ -38,26 +46,47 @@ public partial class CoordinatorJobs
         return await ReadAsync(name, cancellationToken).ConfigureAwait(false) is { } info ? JobDescription.Of(info) : null;
     }
 
-    /// <summary>No run is started until <see cref="ResumeAsync"/>, but one that is asked for. One that is going on goes on.</summary>
-    /// <returns>False if there is no such job.</returns>
+    /// <summary>Pauses a job, so that no scheduled run starts until <see cref="ResumeAsync"/> is called.</summary>
+    /// <remarks>A run in progress continues, and <see cref="RunNowAsync"/> still starts a run.</remarks>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The job might still be paused.
+    /// </param>
+    /// <returns><see langword="true"/> if the job exists, or <see langword="false"/> otherwise.</returns>
     public virtual Task<bool> PauseAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.Pause, cancellationToken);
 
-    /// <summary>Ends <see cref="PauseAsync"/>. What was due meanwhile is not made up for.</summary>
-    /// <inheritdoc cref="PauseAsync"/>
+    /// <summary>Resumes a paused job. Runs that were due during the pause are skipped.</summary>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The job might still be resumed.
+    /// </param>
+    /// <returns><see langword="true"/> if the job exists, or <see langword="false"/> otherwise.</returns>
     public virtual Task<bool> ResumeAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.Resume, cancellationToken);
 
-    /// <summary>
-    /// One run beside the schedule, as soon as an instance can start it: if a run is going on, after that. Of a paused job too.
-    /// </summary>
-    /// <inheritdoc cref="PauseAsync"/>
+    /// <summary>Requests one additional run of a job, even if the job is paused.</summary>
+    /// <remarks>The run starts as soon as an instance is available and any run in progress has ended.</remarks>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The run might still be requested.
+    /// </param>
+    /// <returns><see langword="true"/> if the job exists, or <see langword="false"/> otherwise.</returns>
     public virtual Task<bool> RunNowAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.RunNow, cancellationToken);
 
-    /// <summary>Forgets a job that no instance has in its code any more, with its past runs.</summary>
-    /// <exception cref="CoordinatorException"><see cref="ErrorCode.JobInUse"/>: instances that run now would put it again.</exception>
-    /// <inheritdoc cref="PauseAsync"/>
+    /// <summary>Removes a job that no instance registers anymore, together with its past runs.</summary>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The job might still be removed.
+    /// </param>
+    /// <returns>
+    /// <see langword="true"/> if the job was removed, or <see langword="false"/> if it does not exist.
+    /// </returns>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected. The code is <see cref="ErrorCode.JobInUse"/> if running instances still register the
+    /// job.
+    /// </exception>
     public virtual Task<bool> RemoveAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.Remove, cancellationToken);
 

@@ -2,35 +2,49 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>A scheduled job as the cluster knows it.</summary>
+/// <summary>Describes a scheduled job as recorded by the cluster.</summary>
 public sealed record JobDescription
 {
+    /// <summary>Gets the name of the job.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>In the words of the instances that run it, such as "0 2 * * * Europe/Berlin".</summary>
+    /// <summary>
+    /// Gets the schedule as registered by the job's instances, such as <c>0 2 * * * Europe/Berlin</c>.
+    /// </summary>
     public string Schedule { get; init; } = "";
 
-    /// <summary>Null: never, or nobody has said.</summary>
+    /// <summary>
+    /// Gets the time at which the next run is due, or <see langword="null"/> if there is no further run or no instance
+    /// has reported the time.
+    /// </summary>
     public DateTimeOffset? NextDue { get; init; }
 
+    /// <summary>Gets a value indicating whether the job is paused.</summary>
     public bool IsPaused { get; init; }
 
-    /// <summary>The run that is going on; null: none.</summary>
+    /// <summary>Gets the run in progress, or <see langword="null"/> if the job is not running.</summary>
     public JobRunDescription? Run { get; init; }
 
-    /// <summary>A run that is to be started again, or was asked for, and hasn't begun; null: none.</summary>
+    /// <summary>
+    /// Gets the retry or manually requested run that is waiting to start, or <see langword="null"/> if there is none.
+    /// </summary>
     public PendingRunDescription? Pending { get; init; }
 
-    /// <summary>Past runs, the latest first: all that are kept, or of a listing the last.</summary>
+    /// <summary>Gets the past runs, from newest to oldest. In a listing, only the latest run is included.</summary>
     public IReadOnlyList<JobRunDescription> Runs { get; init; } = [];
 
-    /// <summary>Those that have the job in their code, by their <see cref="CoordinatorClientOptions.ClientName"/>: at most 100.</summary>
+    /// <summary>
+    /// Gets the <see cref="CoordinatorClientOptions.ClientName"/> of up to 100 instances that register the job.
+    /// </summary>
     public IReadOnlyList<string> Instances { get; init; } = [];
 
-    /// <summary>How many instances there are.</summary>
+    /// <summary>Gets the total number of instances that register the job.</summary>
     public int InstanceCount { get; init; }
 
-    /// <summary>How long ago a run has succeeded, in log time; null: none ever has.</summary>
+    /// <summary>
+    /// Gets the log time that has elapsed since the last successful run, or <see langword="null"/> if no run has
+    /// succeeded.
+    /// </summary>
     public TimeSpan? LastSuccessAgo { get; init; }
 
     internal static JobDescription Of(JobInfo info) => new()
@@ -48,33 +62,38 @@ public sealed record JobDescription
     };
 }
 
-/// <summary>One run, present or past.</summary>
+/// <summary>Describes a current or past run of a scheduled job.</summary>
 public sealed record JobRunDescription
 {
-    /// <summary>When it was due.</summary>
+    /// <summary>Gets the time at which the run was due.</summary>
     public DateTimeOffset ScheduledFor { get; init; }
 
-    /// <summary>From 1 on.</summary>
+    /// <summary>Gets the attempt number, starting at 1.</summary>
     public int Attempt { get; init; }
 
+    /// <summary>Gets the fencing token of the run's lock.</summary>
     public long FencingToken { get; init; }
 
-    /// <summary>The <see cref="CoordinatorClientOptions.ClientName"/> of the instance that has run it.</summary>
+    /// <summary>
+    /// Gets the <see cref="CoordinatorClientOptions.ClientName"/> of the instance that executed the run.
+    /// </summary>
     public string Instance { get; init; } = "";
 
-    /// <summary>By the clock of the silo that led then.</summary>
+    /// <summary>
+    /// Gets the start time of the run, according to the clock of the server that was the leader at that time.
+    /// </summary>
     public DateTimeOffset StartedAt { get; init; }
 
-    /// <summary>Null while it is going on.</summary>
+    /// <summary>Gets the outcome of the run, or <see langword="null"/> if the run is in progress.</summary>
     public JobRunOutcome? Outcome { get; init; }
 
-    /// <summary>How long it took, or has been going on.</summary>
+    /// <summary>Gets the duration of the run, or the elapsed time if the run is in progress.</summary>
     public TimeSpan Duration { get; init; }
 
-    /// <summary>Of a failure.</summary>
+    /// <summary>Gets the error message of a failed run.</summary>
     public string Message { get; init; } = "";
 
-    /// <summary>By a person, not by the schedule.</summary>
+    /// <summary>Gets a value indicating whether the run was requested manually instead of by the schedule.</summary>
     public bool IsAskedFor { get; init; }
 
     internal static JobRunDescription Of(JobRunInfo run, bool isOver) => new()
@@ -91,33 +110,35 @@ public sealed record JobRunDescription
     };
 }
 
-/// <summary>How a run has ended.</summary>
+/// <summary>Specifies how a run of a scheduled job ended.</summary>
 public enum JobRunOutcome
 {
-    /// <summary>Its instance died, lost the lock, or could not say any more how it ended.</summary>
+    /// <summary>The instance failed, lost the lock, or could not report the outcome.</summary>
     Lost = RunOutcome.Lost,
 
+    /// <summary>The run completed successfully.</summary>
     Succeeded = RunOutcome.Succeeded,
 
+    /// <summary>The run ended with an error.</summary>
     Failed = RunOutcome.Failed,
 
-    /// <summary>By its time limit, by the next run, or by a person.</summary>
+    /// <summary>The run was stopped by its time limit, by the next run, or by an operator.</summary>
     Stopped = RunOutcome.Stopped,
 
-    /// <summary>Its instance was stopped, and another one starts it again.</summary>
+    /// <summary>The instance was shut down, and another instance restarts the run.</summary>
     HandedOver = RunOutcome.HandedOver,
 }
 
-/// <summary>A run that waits for an instance that starts it.</summary>
+/// <summary>Describes a run that is waiting for an instance to start it.</summary>
 public sealed record PendingRunDescription
 {
-    /// <summary>When it was due.</summary>
+    /// <summary>Gets the time at which the run was due.</summary>
     public DateTimeOffset ScheduledFor { get; init; }
 
-    /// <summary>That it will be: from 1 on.</summary>
+    /// <summary>Gets the attempt number that the run will have, starting at 1.</summary>
     public int Attempt { get; init; }
 
-    /// <summary>It may be started after so long, in log time.</summary>
+    /// <summary>Gets the log time that remains until the run can start.</summary>
     public TimeSpan Wait { get; init; }
 
     /// <inheritdoc cref="JobRunDescription.IsAskedFor"/>

@@ -5,10 +5,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// A run of a scheduled job, which is the exclusive lock with the job's name: whatever takes a handle, such as a fence, takes this. Whoever
-/// runs the job releases it when the job has ended.
-/// </summary>
+/// <summary>Represents a run of a scheduled job, which holds the exclusive lock with the job's name.</summary>
+/// <remarks>
+/// You can pass the run to any API that accepts a handle, such as a fence. The scheduler releases the lock when the run
+/// ends.
+/// </remarks>
 public class JobRun : HoldingHandle
 {
     internal JobRun(ClientRuntime runtime, Holding holding, DateTimeOffset scheduledFor, int attempt) : base(runtime, holding)
@@ -17,27 +18,37 @@ public class JobRun : HoldingHandle
         Attempt = attempt;
     }
 
+    /// <summary>Initializes a new instance of the <see cref="JobRun"/> class for mocking.</summary>
     protected JobRun()
     {
     }
 
-    /// <summary>
-    /// When the run was due, in the time zone of the schedule: what it works on should go by this, and not by the time that it is now. A later
-    /// attempt has the same. Npgsql stores it in a <c>timestamptz</c> only as <see cref="DateTimeOffset.ToUniversalTime"/>.
-    /// </summary>
+    /// <summary>Gets the time at which the run was due, in the time zone of the schedule.</summary>
+    /// <remarks>
+    /// Use this time instead of the current time to select the data to process. It is the same for every attempt. To
+    /// store it in a <c>timestamptz</c> column with Npgsql, call <see cref="DateTimeOffset.ToUniversalTime"/> first.
+    /// </remarks>
     public virtual DateTimeOffset ScheduledFor { get; }
 
-    /// <summary>1 at first; more if an earlier one has failed, or its instance has stopped or died.</summary>
+    /// <summary>
+    /// Gets the attempt number, starting at 1. It is higher if an earlier attempt failed, or if its instance stopped or
+    /// crashed.
+    /// </summary>
     public virtual int Attempt { get; } = 1;
 
-    /// <summary>Gives the lock back, and tells the cluster how the run ended. After a release it counts for nothing.</summary>
+    /// <summary>
+    /// Releases the lock and reports the result of the run. The result is ignored if the lock was already released.
+    /// </summary>
     internal Task EndAsync(RunResult result)
     {
         Holding.Result = result;
         return ReleaseAsync();
     }
 
-    /// <summary>After <see cref="EndAsync"/>, which gives up waiting: until the cluster has heard of it, or the run counts as lost.</summary>
+    /// <summary>
+    /// Waits without a timeout until the cluster has received the result from <see cref="EndAsync"/> or the run is
+    /// considered lost.
+    /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask))]
     internal async Task ToldAsync(CancellationToken cancellationToken) =>
         await Runtime.ReleasedAsync(Holding, cancellationToken).ConfigureAwait(false);

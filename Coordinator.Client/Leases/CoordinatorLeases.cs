@@ -8,30 +8,43 @@ using Google.Protobuf;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Leases: exclusive, with a time to live of their own instead of a session's; granted at once or not at all. The name's
-/// fencing token is the lease's id: whoever knows both can renew and release it, in another process too.
+/// Provides leases, which are exclusive grants that have their own time to live instead of belonging to a session.
 /// </summary>
+/// <remarks>
+/// A lease is granted immediately or not at all. Its fencing token is also its ID. Any process that knows the name and
+/// the ID can renew or release the lease.
+/// </remarks>
 public class CoordinatorLeases : CoordinatorHoldings
 {
     internal CoordinatorLeases(ClientGroups groups) : base(groups, HoldingKind.Lease)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorLeases"/> class for mocking.</summary>
     protected CoordinatorLeases()
     {
     }
 
-    /// <summary>Takes the lease <paramref name="name"/>.</summary>
-    /// <param name="owner">The holder's own words, shown in descriptions: at most 1 KiB.</param>
-    /// <param name="ttl">How long it lives after each renewal: 0.5 s to 1 day.</param>
-    /// <param name="renews">
-    /// The client renews it until it is released. False: <see cref="LeaseHandle.RenewAsync"/> is the caller's business.
+    /// <summary>Acquires a lease without waiting.</summary>
+    /// <param name="name">The name of the lease.</param>
+    /// <param name="owner">
+    /// A description of the holder, which is shown to other clients. It can be at most 1 KiB long.
     /// </param>
-    /// <param name="lockDelay">If it expires, nobody gets the name for so long: at most 1 minute.</param>
-    /// <param name="cancellationToken">Ends the wait for the answer; should it have been granted, it is given back.</param>
-    /// <exception cref="LockNotAcquiredException">Somebody else has it.</exception>
-    /// <exception cref="CoordinatorTimeoutException">The cluster can't be reached.</exception>
-    /// <exception cref="CoordinatorException">The cluster refused.</exception>
+    /// <param name="ttl">The time to live after each renewal, from 0.5 seconds to one day.</param>
+    /// <param name="renews">
+    /// <see langword="true"/> to renew the lease automatically until it is released, or <see langword="false"/> if the
+    /// caller calls <see cref="LeaseHandle.RenewAsync"/>.
+    /// </param>
+    /// <param name="lockDelay">
+    /// The time for which the name stays unavailable after the lease expires, at most one minute.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. If the lease was already granted, the client releases it.
+    /// </param>
+    /// <returns>A handle that releases the lease when it is disposed.</returns>
+    /// <exception cref="LockNotAcquiredException">Another owner holds the lease.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<LeaseHandle> AcquireAsync(
         string name, string owner, TimeSpan ttl, bool renews = true, TimeSpan lockDelay = default,
@@ -39,19 +52,42 @@ public class CoordinatorLeases : CoordinatorHoldings
         await TakeAsync(name, owner, ttl, renews, lockDelay, cancellationToken).ConfigureAwait(false)
         ?? throw await NotAcquiredAsync([name], TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>As <see cref="AcquireAsync"/>, but null if somebody else has it.</summary>
+    /// <summary>Tries to acquire a lease without waiting.</summary>
+    /// <param name="name">The name of the lease.</param>
+    /// <param name="owner">
+    /// A description of the holder, which is shown to other clients. It can be at most 1 KiB long.
+    /// </param>
+    /// <param name="ttl">The time to live after each renewal, from 0.5 seconds to one day.</param>
+    /// <param name="renews">
+    /// <see langword="true"/> to renew the lease automatically until it is released, or <see langword="false"/> if the
+    /// caller calls <see cref="LeaseHandle.RenewAsync"/>.
+    /// </param>
+    /// <param name="lockDelay">
+    /// The time for which the name stays unavailable after the lease expires, at most one minute.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. If the lease was already granted, the client releases it.
+    /// </param>
+    /// <returns>
+    /// A handle that releases the lease when it is disposed, or <see langword="null"/> if another owner holds the
+    /// lease.
+    /// </returns>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<LeaseHandle?> TryAcquireAsync(
         string name, string owner, TimeSpan ttl, bool renews = true, TimeSpan lockDelay = default,
         CancellationToken cancellationToken = default) =>
         await TakeAsync(name, owner, ttl, renews, lockDelay, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Renews a lease of which only the id is known.</summary>
-    /// <param name="leaseId">Its fencing token.</param>
-    /// <returns>
-    /// Its time to live: it lives at least so long after this call began. Safe to repeat.
-    /// </returns>
-    /// <exception cref="CoordinatorException"><see cref="ErrorCode.LeaseNotFound"/>: it is over.</exception>
+    /// <summary>Renews a lease by its name and ID, without a handle. The call is safe to retry.</summary>
+    /// <param name="name">The name of the lease.</param>
+    /// <param name="leaseId">The ID of the lease, which is its fencing token.</param>
+    /// <param name="cancellationToken">A token that cancels the wait for the response.</param>
+    /// <returns>The time to live. The lease is valid for at least this long after the call started.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected. The code is <see cref="ErrorCode.LeaseNotFound"/> if the lease has ended.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<TimeSpan> RenewAsync(string name, long leaseId, CancellationToken cancellationToken = default)
     {
@@ -61,9 +97,13 @@ public class CoordinatorLeases : CoordinatorHoldings
         return TimeSpan.FromMicroseconds(result.TtlUs);
     }
 
-    /// <summary>Releases a lease of which only the id is known.</summary>
-    /// <param name="leaseId">Its fencing token.</param>
-    /// <returns>False if it was over. Safe to repeat.</returns>
+    /// <summary>Releases a lease by its name and ID, without a handle. The call is safe to retry.</summary>
+    /// <param name="name">The name of the lease.</param>
+    /// <param name="leaseId">The ID of the lease, which is its fencing token.</param>
+    /// <param name="cancellationToken">A token that cancels the wait for the response.</param>
+    /// <returns>
+    /// <see langword="true"/> if the lease was released, or <see langword="false"/> if it had already ended.
+    /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> ReleaseAsync(string name, long leaseId, CancellationToken cancellationToken = default)
     {
@@ -96,7 +136,7 @@ public class CoordinatorLeases : CoordinatorHoldings
                 .RunAsync(new AcquireLeaseOperation(acquire, renews), Scope.Of(name), cancellationToken).ConfigureAwait(false);
             if (completion is not Completion.Leased leased)
                 return null;
-            // This process may have been stopped between the grant and here: what is lost is not handed out.
+            // The process might have been paused since the grant. Never return a lease that is already lost.
             if (!((LossMonitor)leased.Lease.Monitor!).IsKnownLost())
                 return new LeaseHandle(Groups.Of(name), leased.Lease);
         }

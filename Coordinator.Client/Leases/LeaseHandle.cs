@@ -7,9 +7,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// A lease that was granted: exclusive, with a time to live of its own, in no session. It ends when it is released, or
-/// when its time to live has passed since the last renewal.
+/// Represents a lease, which is an exclusive grant that has its own time to live and does not belong to a session.
 /// </summary>
+/// <remarks>The lease ends when it is released, or when its time to live has elapsed since the last renewal.</remarks>
 public class LeaseHandle : IAsyncDisposable, IDisposable
 {
     private readonly ClientRuntime _runtime;
@@ -24,11 +24,12 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
         _runtime = runtime;
         _lease = lease;
         _monitor = (LossMonitor)lease.Monitor!;
-        // One that others renew needs no handle.
+        // A lease that the client does not renew is allowed to outlive its handle.
         _forgotten = lease.IsRenewed ? new ForgottenHandle(runtime.Loop, _monitor) : null;
         _release = new Lazy<Task>(BeginRelease);
     }
 
+    /// <summary>Initializes a new instance of the <see cref="LeaseHandle"/> class for mocking.</summary>
     protected LeaseHandle()
     {
         _runtime = null!;
@@ -37,15 +38,26 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
         _release = null!;
     }
 
+    /// <summary>Gets the name of the lease.</summary>
     public virtual string Name => _lease.Name;
 
-    /// <summary>Grows with each grant of the name; it is the lease's id, too.</summary>
+    /// <summary>
+    /// Gets the fencing token, which increases with each grant of the name and is also the ID of the lease.
+    /// </summary>
     public virtual long FencingToken => _lease.Id;
 
-    /// <inheritdoc cref="HoldingHandle.LostToken"/>
+    /// <summary>Gets a token that is canceled when the lease is lost.</summary>
+    /// <remarks>
+    /// The lease is lost when its time to live elapses without a renewal that this handle knows of, or when the cluster
+    /// rejects a renewal. A normal release does not cancel the token. Reading the property checks the clocks and can
+    /// block briefly, as described for <see cref="HoldingHandle.LostToken"/>.
+    /// </remarks>
     public virtual CancellationToken LostToken => _monitor.CheckedLostToken();
 
-    /// <summary>Until when it is certainly held if no further renewal is answered; in the past once it is lost.</summary>
+    /// <summary>
+    /// Gets the time until which the lease is guaranteed to be held without a further renewal. The time is in the past
+    /// after the lease is lost.
+    /// </summary>
     public virtual DateTimeOffset ValidUntil => _monitor.ValidUntil;
 
     /// <inheritdoc cref="HoldingHandle.IsHeld"/>
@@ -55,7 +67,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     public virtual void ThrowIfLost()
     {
         if (!IsHeld)
-            throw new OperationCanceledException($"\"{Name}\" is not held any more.", LostToken);
+            throw new OperationCanceledException($"\"{Name}\" is no longer held.", LostToken);
     }
 
     /// <inheritdoc cref="HoldingHandle.RunAsync"/>
@@ -65,18 +77,35 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="ClientRuntime.Platform"/>
     internal IClientPlatform? Platform => _runtime?.Platform;
 
-    /// <summary>Makes it live its whole time from now on. Not needed when the client renews it by itself.</summary>
-    /// <exception cref="CoordinatorException"><see cref="ErrorCode.LeaseNotFound"/>: it is over.</exception>
+    /// <summary>
+    /// Renews the lease for its full time to live. You do not need to call this method if the client renews the lease
+    /// automatically.
+    /// </summary>
+    /// <param name="cancellationToken">A token that cancels the wait for the response.</param>
+    /// <returns>A task that completes when the cluster has confirmed the renewal.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected. The code is <see cref="ErrorCode.LeaseNotFound"/> if the lease has ended.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task RenewAsync(CancellationToken cancellationToken = default) => await _runtime
         .ExecuteAsync(new RenewLeaseOperation(_lease.Name, _lease.Id, _lease), cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc cref="HoldingHandle.ReleaseAsync"/>
+    /// <summary>Releases the lease. You can call this method more than once.</summary>
+    /// <remarks>
+    /// The method does not throw if the lease is already lost, or if the cluster does not respond within the request
+    /// timeout. The client continues to retry in the background, and the lease ends at the latest when its time to live
+    /// elapses.
+    /// </remarks>
+    /// <param name="cancellationToken">A token that cancels the wait for the confirmation, but not the release.</param>
+    /// <returns>
+    /// A task that completes when the cluster has confirmed the release or the request has timed out.
+    /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task ReleaseAsync(CancellationToken cancellationToken = default) =>
         await _release.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary><see cref="ReleaseAsync"/>.</summary>
+    /// <summary>Releases the lease by calling <see cref="ReleaseAsync"/>.</summary>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);

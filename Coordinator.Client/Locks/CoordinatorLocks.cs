@@ -5,49 +5,81 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Exclusive locks, first come first served over all clients. Several callers in one client wait in a queue of the
-/// client's own for each name, of which the first is in the cluster's. <see cref="CoordinatorReaderWriterLocks"/> have
-/// the same names: an exclusive lock is a write lock.
-/// </summary>
+/// <summary>Provides exclusive locks, which are granted in first-come, first-served order across all clients.</summary>
+/// <remarks>
+/// Callers in the same client wait in a local queue for each name, and only the first of them waits in the cluster's
+/// queue. Exclusive locks share their names with <see cref="CoordinatorReaderWriterLocks"/> and are equivalent to write
+/// locks.
+/// </remarks>
 public class CoordinatorLocks : CoordinatorHoldings
 {
     internal CoordinatorLocks(ClientGroups groups) : base(groups, HoldingKind.Lock)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorLocks"/> class for mocking.</summary>
     protected CoordinatorLocks()
     {
     }
 
-    /// <summary>Waits for the lock <paramref name="name"/>.</summary>
+    /// <summary>Acquires an exclusive lock, waiting until it is available.</summary>
+    /// <remarks>
+    /// If the session is lost during the wait, the request loses its position in the queue and continues to wait in a
+    /// new session.
+    /// </remarks>
+    /// <param name="name">The name of the lock.</param>
     /// <param name="options">
-    /// Or a <see cref="TimeSpan"/>: how long to wait; null: as long as it takes. If the session is lost meanwhile, the
-    /// place in the queue is lost too, and the wait goes on in a new session.
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method waits without
+    /// limit.
     /// </param>
     /// <param name="cancellationToken">
-    /// Ends the wait at once, never the hold. A request that was sent is withdrawn in the background: should it have
-    /// been granted, the lock is given back.
+    /// A token that cancels the wait immediately. It never releases a lock that was already returned. The client
+    /// withdraws the request in the background and releases the lock if it was granted.
     /// </param>
-    /// <exception cref="LockNotAcquiredException">The wait is over; nothing is held.</exception>
-    /// <exception cref="CoordinatorTimeoutException">The cluster can't be reached.</exception>
-    /// <exception cref="CoordinatorException">The cluster refused.</exception>
+    /// <returns>A handle that releases the lock when it is disposed.</returns>
+    /// <exception cref="ArgumentException">A name or an option is invalid.</exception>
+    /// <exception cref="LockNotAcquiredException">The wait timed out, and the caller holds nothing.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     public virtual Task<LockHandle> AcquireAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default) =>
         AcquireAllAsync([name], options, cancellationToken);
 
-    /// <summary>As <see cref="AcquireAsync"/>, but null if the wait ends without the lock; without options: one try.</summary>
+    /// <summary>Tries to acquire an exclusive lock.</summary>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method tries once.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It never releases a lock that was already returned.
+    /// </param>
+    /// <returns>
+    /// A handle that releases the lock when it is disposed, or <see langword="null"/> if the lock was not available in
+    /// time.
+    /// </returns>
+    /// <exception cref="ArgumentException">The name or an option is invalid.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     public virtual Task<LockHandle?> TryAcquireAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default) =>
         TryAcquireAllAsync([name], options, cancellationToken);
 
-    /// <summary>
-    /// Waits until all of the locks (at most 32) are free, and acquires them together. The request holds nothing while
-    /// it waits and lets other callers pass, so it does not deadlock with a request for the same locks in another order
-    /// or with code that keeps a lock order. In a cluster of several groups, the locks must be in one group, which a
-    /// common namespace such as "orders/…" ensures. Otherwise, the request fails with
-    /// <see cref="ErrorCode.SpansGroups"/>.
-    /// </summary>
+    /// <summary>Acquires several exclusive locks atomically, waiting until all of them are available.</summary>
+    /// <remarks>
+    /// <para>The request holds nothing while it waits and lets other callers pass. It therefore does not deadlock with
+    /// a request for the same locks in another order, or with code that follows a lock order.</para>
+    /// <para>In a cluster with several groups, the locks must be in one group, which a common namespace such as
+    /// <c>orders/</c> ensures. Otherwise, the request fails with <see cref="ErrorCode.SpansGroups"/>.</para>
+    /// </remarks>
+    /// <param name="names">The names of 1 to 32 locks.</param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method waits without
+    /// limit.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It never releases locks that were already returned.
+    /// </param>
+    /// <returns>A handle that releases all of the locks when it is disposed.</returns>
     /// <inheritdoc cref="AcquireAsync"/>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<LockHandle> AcquireAllAsync(
@@ -59,7 +91,23 @@ public class CoordinatorLocks : CoordinatorHoldings
         return new LockHandle(Groups.Of(holding.Name), holding);
     }
 
-    /// <summary>As <see cref="AcquireAllAsync"/>, but null if the wait ends without the locks; without options: one try.</summary>
+    /// <summary>
+    /// Tries to acquire several exclusive locks atomically, as described for <see cref="AcquireAllAsync"/>.
+    /// </summary>
+    /// <param name="names">The names of 1 to 32 locks.</param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method tries once.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It never releases locks that were already returned.
+    /// </param>
+    /// <returns>
+    /// A handle that releases all of the locks when it is disposed, or <see langword="null"/> if they were not all
+    /// available in time.
+    /// </returns>
+    /// <exception cref="ArgumentException">A name or an option is invalid.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<LockHandle?> TryAcquireAllAsync(
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
@@ -74,7 +122,7 @@ public class CoordinatorLocks : CoordinatorHoldings
     {
         ArgumentNullException.ThrowIfNull(names);
         if (names.Count == 0)
-            throw new ArgumentException("No lock is named.", nameof(names));
+            throw new ArgumentException("At least one lock name is required.", nameof(names));
         return options.ToRequest(HoldingKind.Lock, [.. names]);
     }
 }

@@ -5,57 +5,68 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Locks that many may hold to read, or one to write; first come first served over all clients, so that readers never
-/// pass a writer who waits. Readers of one client share one holding: who comes while another reads enters at once,
-/// unless a writer waits. Whoever reads one name twice at a time sets <see cref="AcquireOptions.IsReentrant"/>: otherwise he could
-/// wait for himself. Whoever wants a place of their own in the queue takes a session of their own.
-/// The names are those of <see cref="CoordinatorLocks"/>.
-/// </summary>
+/// <summary>Provides locks that can be held by many readers or by one writer.</summary>
+/// <remarks>
+/// <para>Locks are granted in first-come, first-served order across all clients, so readers never pass a waiting
+/// writer. The locks share their names with <see cref="CoordinatorLocks"/>.</para>
+/// <para>Readers in the same client share one grant. A further reader enters immediately unless a writer is waiting. A
+/// task that acquires the same read lock twice must set <see cref="AcquireOptions.IsReentrant"/>, or it can deadlock
+/// with itself. To get a separate position in the queue, use a separate session.</para>
+/// </remarks>
 public class CoordinatorReaderWriterLocks : CoordinatorHoldings
 {
     internal CoordinatorReaderWriterLocks(ClientGroups groups) : base(groups, HoldingKind.Lock)
     {
     }
 
+    /// <summary>
+    /// Initializes a new instance of the <see cref="CoordinatorReaderWriterLocks"/> class for mocking.
+    /// </summary>
     protected CoordinatorReaderWriterLocks()
     {
     }
 
-    /// <summary>Waits until nobody writes.</summary>
+    /// <summary>Acquires a read lock, waiting until no writer holds the lock or is ahead in the queue.</summary>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     public virtual Task<ReaderWriterLockHandle> AcquireReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default) =>
         AcquireAsync(name, isShared: true, options, cancellationToken);
 
-    /// <summary>As <see cref="AcquireReadLockAsync"/>, but null if the wait ends without it; without options: one try.</summary>
+    /// <summary>Tries to acquire a read lock.</summary>
+    /// <inheritdoc cref="CoordinatorLocks.TryAcquireAsync"/>
     public virtual Task<ReaderWriterLockHandle?> TryAcquireReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default) =>
         TryAcquireAsync(name, isShared: true, options, cancellationToken);
 
-    /// <summary>Waits until nobody reads or writes.</summary>
+    /// <summary>Acquires a write lock, waiting until no reader or writer holds the lock.</summary>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     public virtual Task<ReaderWriterLockHandle> AcquireWriteLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default) =>
         AcquireAsync(name, isShared: false, options, cancellationToken);
 
-    /// <summary>As <see cref="AcquireWriteLockAsync"/>, but null if the wait ends without it; without options: one try.</summary>
+    /// <summary>Tries to acquire a write lock.</summary>
+    /// <inheritdoc cref="CoordinatorLocks.TryAcquireAsync"/>
     public virtual Task<ReaderWriterLockHandle?> TryAcquireWriteLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default) =>
         TryAcquireAsync(name, isShared: false, options, cancellationToken);
 
     /// <summary>
-    /// Waits until nobody writes, and no other reader has the right to upgrade. Held beside plain readers. Its
-    /// <see cref="ReaderWriterLockHandle.UpgradeAsync"/> is never refused for another reader's: it waits for the readers to leave,
-    /// before all others who wait.
+    /// Acquires a read lock with the exclusive right to upgrade, waiting until no writer or other upgradeable reader
+    /// holds the lock.
     /// </summary>
     /// <remarks>
-    /// A session holds a lock once. So this is held in another session of the client than its plain read locks. A
-    /// <see cref="CoordinatorSession"/> has no other: there it waits for the session's own readers of the name. So it does with
-    /// <see cref="AcquireOptions.RefusesDeadlock"/>, as cycles are found among sessions; that wait is refused.
+    /// <para>Plain readers can hold the lock at the same time. <see cref="ReaderWriterLockHandle.UpgradeAsync"/> is
+    /// never rejected because of another reader's upgrade. It waits for the readers to leave, ahead of all other
+    /// waiters.</para>
+    /// <para>A session can hold a lock only once, so the client holds this lock in a different session than its plain
+    /// read locks. A <see cref="CoordinatorSession"/> has no second session, so there the request waits for the
+    /// session's own readers of the name. With <see cref="AcquireOptions.RefusesDeadlock"/>, the client also uses its
+    /// main session, because cycles are detected per session. A wait for the client's own readers is then
+    /// rejected.</para>
     /// </remarks>
     /// <exception cref="CoordinatorException">
-    /// The cluster refused. <see cref="ErrorCode.MemberNotUpgraded"/>: it has yet to be upgraded, and the upgrade confirmed.
+    /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
+    /// to the required feature level is not confirmed.
     /// </exception>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
@@ -69,8 +80,10 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     }
 
     /// <summary>
-    /// As <see cref="AcquireUpgradeableReadLockAsync"/>, but null if the wait ends without it; without options: one try.
+    /// Tries to acquire a read lock with the exclusive right to upgrade, as described for
+    /// <see cref="AcquireUpgradeableReadLockAsync"/>.
     /// </summary>
+    /// <inheritdoc cref="CoordinatorLocks.TryAcquireAsync"/>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<ReaderWriterLockHandle?> TryAcquireUpgradeableReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default)
@@ -84,7 +97,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
         string name, AcquireOptions options, TimeSpan wait, CancellationToken cancellationToken)
     {
         AcquireRequest request = options.ToRequest(HoldingKind.Lock, name) with { IsShared = true, IsUpgradeable = true };
-        // Who waits for whom is known by session: what is held in another one closes no cycle.
+        // Deadlock detection works per session, so it would miss a cycle through a lock in the secondary session.
         ClientGroups groups = options.RefusesDeadlock ?? Groups.Options.RefusesDeadlocks ? Groups : Groups.Beside;
         return await groups.TryAcquireAsync(request, wait, cancellationToken).ConfigureAwait(false) is { } holding
             ? new ReaderWriterLockHandle(groups.Of(name), holding)

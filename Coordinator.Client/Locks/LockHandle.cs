@@ -3,17 +3,18 @@ using Coordinator.Client.Machine;
 
 namespace Coordinator.Client;
 
-/// <summary>An exclusive lock that was granted, or several that were granted together.</summary>
+/// <summary>Represents one exclusive lock, or several exclusive locks that were acquired together.</summary>
 public class LockHandle : HoldingHandle
 {
     internal LockHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="LockHandle"/> class for mocking.</summary>
     protected LockHandle()
     {
     }
 
-    /// <summary>Of all locks that were granted together. They have one token.</summary>
+    /// <summary>Gets the names of all locks that were acquired together. The locks share one fencing token.</summary>
     public virtual IReadOnlyList<string> Names => Holding.Request.Names;
 }

@@ -1,7 +1,13 @@
 namespace Coordinator.Client;
 
 /// <summary>
-/// What is held is lost, or somebody else has had it since: stop, and don't repeat it. Thrown by <see cref="HoldingHandle.RunAsync"/>, in
-/// whatever form the work has heard of it, and by guards that refuse an old fencing token.
+/// The exception that is thrown when a lock is lost or another holder has acquired it in the meantime. Stop the work
+/// and do not retry it.
 /// </summary>
+/// <remarks>
+/// <see cref="HoldingHandle.RunAsync"/> throws this exception regardless of how the work reacted to the loss. Fences
+/// throw it when they reject a stale fencing token.
+/// </remarks>
+/// <param name="message">The message that describes the error.</param>
+/// <param name="innerException">The exception that the interrupted work threw, or <see langword="null"/>.</param>
 public class LockLostException(string message, Exception? innerException = null) : Exception(message, innerException);

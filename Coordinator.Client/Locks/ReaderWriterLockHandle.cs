@@ -5,33 +5,40 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// A reader-writer lock that was granted: shared with other readers, or exclusive. Readers of one client share one
-/// holding of its session, and with it the token.
-/// </summary>
+/// <summary>Represents a reader-writer lock that is held for reading (shared) or writing (exclusive).</summary>
+/// <remarks>
+/// Readers in the same client share one grant of its session and therefore have the same fencing token.
+/// </remarks>
 public class ReaderWriterLockHandle : HoldingHandle
 {
     internal ReaderWriterLockHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="ReaderWriterLockHandle"/> class for mocking.</summary>
     protected ReaderWriterLockHandle()
     {
     }
 
-    /// <summary>Gets a value that indicates whether other callers can hold a read lock at the same time.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the handle is a read lock, which other callers can hold at the same time.
+    /// </summary>
     public virtual bool IsShared => Holding is { IsShared: true };
 
-    /// <summary>
-    /// Makes the read lock a write lock, once all other readers have left; it goes before all who wait for the lock.
-    /// <see cref="HoldingHandle.FencingToken"/> is another one then; read it anew. Without success the read lock stays.
-    /// </summary>
-    /// <param name="wait">As in <see cref="AcquireOptions.Wait"/>.</param>
-    /// <exception cref="LockNotAcquiredException">The wait is over; the read lock is held as before.</exception>
+    /// <summary>Converts the read lock to a write lock after all other readers have left.</summary>
+    /// <remarks>
+    /// The upgrade takes precedence over all other waiters. It changes <see cref="HoldingHandle.FencingToken"/>, so
+    /// read the token again afterward. If the upgrade fails, the read lock remains held.
+    /// </remarks>
+    /// <param name="wait">The maximum time to wait, as described for <see cref="AcquireOptions.Wait"/>.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A task that completes when the write lock is held.</returns>
+    /// <exception cref="LockNotAcquiredException">The wait timed out. The read lock is still held.</exception>
     /// <exception cref="CoordinatorException">
-    /// <see cref="ErrorCode.UpgradeInProgress"/>: another reader upgrades, or has the right to, and would wait for this one to
-    /// leave for ever: release this lock. Never of an upgradeable read lock. <see cref="ErrorCode.LockNotHeld"/> or
-    /// <see cref="ErrorCode.SessionNotFound"/>: it is lost. <see cref="ErrorCode.LockAlreadyHeld"/>: it is a write lock.
+    /// The code is <see cref="ErrorCode.UpgradeInProgress"/> if another reader is upgrading or has the right to
+    /// upgrade. That reader would wait for this lock forever, so release it. An upgradeable read lock never gets this
+    /// error. The code is <see cref="ErrorCode.LockNotHeld"/> or <see cref="ErrorCode.SessionNotFound"/> if the lock is
+    /// lost, and <see cref="ErrorCode.LockAlreadyHeld"/> if it is already a write lock.
     /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task UpgradeAsync(TimeSpan wait, CancellationToken cancellationToken = default)
@@ -40,8 +47,16 @@ public class ReaderWriterLockHandle : HoldingHandle
             throw new LockNotAcquiredException(Name, $"The read lock \"{Name}\" could not be upgraded within {wait}.");
     }
 
-    /// <summary>As <see cref="UpgradeAsync"/>.</summary>
-    /// <returns>False if the wait is over: the read lock is held as before.</returns>
+    /// <summary>Tries to convert the read lock to a write lock, as described for <see cref="UpgradeAsync"/>.</summary>
+    /// <param name="wait">The maximum time to wait. The default is zero, which tries once.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>
+    /// <see langword="true"/> if the lock was upgraded, or <see langword="false"/> if the wait timed out and the read
+    /// lock is still held.
+    /// </returns>
+    /// <exception cref="CoordinatorException">
+    /// The upgrade was rejected. See <see cref="UpgradeAsync"/> for the error codes.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> TryUpgradeAsync(
         TimeSpan wait = default, CancellationToken cancellationToken = default) =>
@@ -52,11 +67,18 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// upgradeable before its upgrade is upgradeable again.
     /// </summary>
     /// <remarks>
-    /// Stop writing before you call this method. Cancellation and timeouts end only the wait: the handle is
-    /// <see cref="IsShared">shared</see> once the downgrade has started, and the client completes it in the background.
+    /// Stop writing before you call this method. Cancellation and timeouts end only the wait. The handle is
+    /// <see cref="IsShared">shared</see> once the downgrade has started, and the client completes the downgrade in the
+    /// background.
     /// </remarks>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the confirmation, but not the downgrade.
+    /// </param>
+    /// <returns>A task that completes when the cluster has confirmed the downgrade.</returns>
     /// <exception cref="CoordinatorException">The lock is no longer held.</exception>
-    /// <exception cref="CoordinatorOutcomeUnknownException">The cluster did not confirm the downgrade in time.</exception>
+    /// <exception cref="CoordinatorOutcomeUnknownException">
+    /// The cluster did not confirm the downgrade in time.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task DowngradeAsync(CancellationToken cancellationToken = default)
     {
@@ -74,7 +96,7 @@ public class ReaderWriterLockHandle : HoldingHandle
         return completion is Completion.Acquired;
     }
 
-    // The grant of a kept lock outlives this handle, and may belong to another caller by now.
+    // The grant of a cached lock outlives this handle and might belong to another caller by now.
     private void ThrowIfReleased()
     {
         if (HasReleaseStarted)

@@ -3,41 +3,47 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A request for a holding. Invariant: once sent it ends only with the log's word (granted, not acquired, cancelled) or
-/// with its session; that nobody waits for it any more doesn't end it (rule 16).
+/// A request for a grant. Invariant: once sent, it ends only when the log reports a result (granted, not acquired or
+/// canceled) or its session ends. It does not end merely because the caller stops waiting (rule 16).
 /// </summary>
 internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : CommandOperation
 {
-    /// <summary>Of an exclusive lock.</summary>
+    /// <summary>Creates a request for an exclusive lock.</summary>
     public AcquireOperation(string name, TimeSpan wait) : this(new AcquireRequest { Names = [name] }, wait)
     {
     }
 
-    /// <summary>Of the exclusive lock in the place of the shared one.</summary>
+    /// <summary>Creates a request that upgrades a shared lock to an exclusive lock.</summary>
     public AcquireOperation(Holding upgrades, TimeSpan wait) : this(upgrades.Request, wait) => Upgrades = upgrades;
 
     public AcquireRequest Request { get; } = request;
 
-    /// <summary>The shared holding that is to become exclusive; its session is this one's.</summary>
+    /// <summary>The shared grant to upgrade. The operation runs in that grant's session.</summary>
     public Holding? Upgrades { get; }
 
-    /// <summary>Zero: a try. <see cref="Timeout.InfiniteTimeSpan"/>: unbounded.</summary>
+    /// <summary>
+    /// The maximum wait. Zero means a single try, and <see cref="Timeout.InfiniteTimeSpan"/> means no limit.
+    /// </summary>
     public TimeSpan Wait { get; } = wait;
 
     public bool IsTry => Wait == TimeSpan.Zero;
 
     public bool IsBounded => Wait != Timeout.InfiniteTimeSpan;
 
-    /// <summary>End of a bounded wait.</summary>
+    /// <summary>The time at which a bounded wait ends.</summary>
     public TimeSpan WaitEnd { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>When the client ends the wait itself, because the silo, which should have, was not heard.</summary>
+    /// <summary>
+    /// The time at which the client cancels the wait itself if the server has not reported its timeout.
+    /// </summary>
     public TimeSpan CancelAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>When it has waited for so long that the reason is looked for, once.</summary>
+    /// <summary>The time at which a long wait is diagnosed, which happens once.</summary>
     public TimeSpan IsLongAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>The client's own queues for what it wants; none for what a session may hold many times.</summary>
+    /// <summary>
+    /// The local queues of the requested names. The list is empty for resources that a session can hold many times.
+    /// </summary>
     public IReadOnlyList<LocalQueue> Queues { get; set; } = [];
 
     /// <summary>
@@ -79,7 +85,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// <summary>The number of the first quorum check that started after this try.</summary>
     public long QuorumCheck { get; set; }
 
-    /// <summary>Its session's holding when this was sent, which it may turn out to have entered once more.</summary>
+    /// <summary>The grant that the session held when this request was sent, which the request might reenter.</summary>
     public Holding? Joins { get; set; }
 
     public CancelOperation? Cancel { get; set; }
@@ -90,13 +96,15 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public bool IsDetached => Slot is { IsClosed: true };
 
-    /// <summary>The log's word is known.</summary>
+    /// <summary>Whether the log's result for this request is known.</summary>
     public bool IsResolved { get; set; }
 
-    /// <summary>Granted while a cancel that releases was on its way: that cancel's answer decides.</summary>
+    /// <summary>
+    /// A grant that arrived while a releasing cancel was in flight. The response to the cancel determines the outcome.
+    /// </summary>
     public CommandResult? Unclaimed { get; set; }
 
-    /// <summary>Granted, and handed out once it is known how much is left of its maximum hold.</summary>
+    /// <summary>A grant that is returned to the caller only after its remaining maximum hold time is known.</summary>
     public Holding? Unmeasured { get; set; }
 
     public override bool IsAnsweredSoon => IsTry;
@@ -112,20 +120,20 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
         }
     }
 
-    /// <summary>What this client holds of the one lock that it asks for.</summary>
+    /// <summary>Finds a matching grant that this client holds on the single requested lock.</summary>
     public Holding? FindHeld(Predicate<Holding> isWanted) => Queues is [var queue] ? queue.Holdings.Find(isWanted) : null;
 
     public override Command MakeCommand(TimeSpan now)
     {
         TimeSpan remaining = WaitEnd - now;
-        // What is left of a bounded wait may be nothing: then one try is still owed.
+        // If a bounded wait has already elapsed, the request is still sent as one try.
         long waitMicroseconds = IsProbe ? 0 : !IsBounded ? -1 : IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
         AcquireLock acquire = Request.ToAcquireLock(waitMicroseconds, Upgrades is not null);
         acquire.UpgradedRequestId = Upgrades?.RequestId ?? 0;
         return new Command { AcquireLock = acquire };
     }
 
-    // Rounded up: a wait of less than a microsecond is still a wait, not a try.
+    // Round up, so that a wait of less than a microsecond does not become a try.
     private static long Microseconds(TimeSpan time) =>
         (time.Ticks + TimeSpan.TicksPerMicrosecond - 1) / TimeSpan.TicksPerMicrosecond;
 }

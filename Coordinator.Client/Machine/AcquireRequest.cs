@@ -2,62 +2,79 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>A resource as the cluster knows it: each kind has names of its own.</summary>
+/// <summary>Identifies a resource in the cluster. Each kind has its own name space.</summary>
 internal readonly record struct ResourceKey(HoldingKind Kind, string Name);
 
-/// <summary>What is wanted, apart from how long it is waited for. Valid: whoever makes one has checked it.</summary>
+/// <summary>
+/// The parameters of an acquire, excluding the wait time. The code that creates a request must validate it.
+/// </summary>
 internal sealed record AcquireRequest
 {
     public HoldingKind Kind { get; init; }
 
-    /// <summary>All of them or none. Several only of locks.</summary>
+    /// <summary>The names to acquire atomically. Only lock requests can have more than one name.</summary>
     public required IReadOnlyList<string> Names { get; init; }
 
     public bool IsShared { get; init; }
 
-    /// <summary>Shared, with the right to an upgrade, which one session has at a time.</summary>
+    /// <summary>
+    /// Whether the request is for a shared lock with the right to upgrade, which only one session has at a time.
+    /// </summary>
     public bool IsUpgradeable { get; init; }
 
-    /// <summary>Of a semaphore.</summary>
+    /// <summary>The number of semaphore permits to acquire.</summary>
     public int Permits { get; init; }
 
-    /// <summary>Of a semaphore: its permits in all.</summary>
+    /// <summary>The total number of permits of a semaphore.</summary>
     public int Limit { get; init; }
 
-    /// <summary>Zero: without an end of its own.</summary>
+    /// <summary>The maximum hold time, or zero for no limit.</summary>
     public TimeSpan MaxHold { get; init; }
 
     public TimeSpan LockDelay { get; init; }
 
-    /// <summary>Nobody else gets it before so long has passed since the grant.</summary>
+    /// <summary>The minimum time after the grant in which no other session can acquire the lock.</summary>
     public TimeSpan AtLeast { get; init; }
 
     public string Label { get; init; } = "";
 
     public string TraceId { get; init; } = "";
 
-    /// <summary>Whoever holds it in the same session may enter it once more.</summary>
+    /// <summary>Whether the request can reenter a lock that its session already holds.</summary>
     public bool IsReentrant { get; init; }
 
-    /// <summary>The session may go on holding it when its handle is released, until another one wants it.</summary>
+    /// <summary>
+    /// Whether the session can cache the lock after its handle is released, until another session requests it.
+    /// </summary>
     public bool IsKept { get; init; }
 
-    /// <summary>A wait that could only end by this client's own doing is refused; null: as the client's options say.</summary>
+    /// <summary>
+    /// Whether to reject a wait that only this client could end. If <see langword="null"/>, the client's options apply.
+    /// </summary>
     public bool? RefusesDeadlock { get; init; }
 
-    /// <summary>One session serves all of the program's tasks: while one waits, another may release what it waits for.</summary>
+    /// <summary>
+    /// Whether several tasks share the session, so that one task might release a lock while another waits for it.
+    /// </summary>
     public bool IsConcurrent => RefusesDeadlock != true;
 
-    /// <summary>Of an election: what the leader publishes.</summary>
+    /// <summary>The value that the leader of an election publishes.</summary>
     public string Value { get; init; } = "";
 
-    /// <summary>The run of a job that the lock is taken for; null: none.</summary>
+    /// <summary>
+    /// The job run that the lock is acquired for, or <see langword="null"/> if the request is not for a job.
+    /// </summary>
     public StartRun? Run { get; init; }
 
-    /// <summary>A session may have many holdings of it, so that nobody has to wait in the client's own queue.</summary>
+    /// <summary>
+    /// Whether a session can hold several grants of the resource, so that callers need no local queue.
+    /// </summary>
     public bool IsCounted => Kind == HoldingKind.Semaphore;
 
-    /// <summary>A grant that nobody has received is not as if it had never been: the cluster has to hear that it was not used.</summary>
+    /// <summary>
+    /// Whether the grant has effects even if no caller receives it, so that the cluster must be notified that it was
+    /// not used.
+    /// </summary>
     public bool LeavesTraces => AtLeast > TimeSpan.Zero || Run is not null;
 
     public ResourceKey KeyOf(int part) => new(Kind, Names[part]);
@@ -74,7 +91,10 @@ internal sealed record AcquireRequest
         this is { Names.Count: 1, IsUpgradeable: false } && other is { Names.Count: 1, IsUpgradeable: false }
         && IsShared == other.IsShared && (IsShared || (IsReentrant && other.IsReentrant));
 
-    /// <summary>Whether what this was granted is all that the other asks for. Those who wait elsewhere see this one's label.</summary>
+    /// <summary>
+    /// Returns whether a cached grant for this request can satisfy <paramref name="other"/>. The labels must match,
+    /// because waiters see this request's label.
+    /// </summary>
     public bool CanServe(AcquireRequest other) => other.IsKept && other.Label == Label;
 
     public AcquireLock ToAcquireLock(long waitMicroseconds, bool isUpgrade)
@@ -93,7 +113,7 @@ internal sealed record AcquireRequest
             Value = Value,
             Upgrade = isUpgrade || IsUpgradeable,
             Upgradeable = IsUpgradeable && !isUpgrade,
-            // The readers of one client share their session's holding: each enters it once more.
+            // The readers of one client share their session's grant, and each reader reenters it.
             Reentrant = !isUpgrade && (IsReentrant || (IsShared && !IsUpgradeable)),
             Concurrent = IsConcurrent,
             Kept = IsKept,

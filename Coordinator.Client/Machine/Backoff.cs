@@ -3,19 +3,24 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Growing pauses with jitter, so that a thousand clients that lost the same silo don't return in step.
+/// Computes exponential retry delays with jitter, so that clients that lost the same server do not reconnect
+/// simultaneously.
 /// </summary>
 internal sealed class Backoff(int seed, TimeSpan max)
 {
     private static readonly TimeSpan First = TimeSpan.FromMilliseconds(20);
     private readonly Random _random = new(seed);
 
-    /// <summary>The first round over all endpoints goes without a pause: one dead silo should cost a client nothing.</summary>
+    /// <summary>
+    /// Returns the delay before a reconnect. The first pass over all endpoints has no delay, so that one failed server
+    /// costs no time.
+    /// </summary>
     public TimeSpan BeforeReconnect(int failures, int endpoints) => failures <= endpoints ? TimeSpan.Zero : Pause(failures - endpoints);
 
-    /// <param name="attempt">1 for the first pause.</param>
+    /// <summary>Returns the delay before a retry.</summary>
+    /// <param name="attempt">The one-based number of the retry.</param>
     public TimeSpan Pause(int attempt) => ExponentialBackoff.ApplyJitter(ExponentialBackoff.GetDelay(First, max, attempt - 1), _random);
 
-    /// <summary>Up to half as much more.</summary>
+    /// <summary>Adds up to 50% of random jitter to <paramref name="time"/>.</summary>
     public TimeSpan Spread(TimeSpan time) => time * (1 + _random.NextDouble() / 2);
 }

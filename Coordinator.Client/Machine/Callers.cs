@@ -11,15 +11,16 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
 {
     private int _requests;
 
-    /// <param name="caller">Is named in the completion.</param>
-    /// <returns>Whether there is room for it.</returns>
+    /// <summary>Registers the caller of an operation.</summary>
+    /// <param name="caller">The object that identifies the caller in the completion.</param>
+    /// <returns>Whether the operation is within the limit on open requests.</returns>
     public bool Add(Operation operation, object caller)
     {
         operation.Caller = caller;
         return operation is AcquireOperation || ++_requests <= options.OpenRequestsMax || operation.IsAlwaysLetIn;
     }
 
-    /// <summary>Tells whoever waits for the operation, if somebody still does.</summary>
+    /// <summary>Completes the operation's caller if it is still waiting.</summary>
     public void Complete(Operation operation, Completion completion)
     {
         if (operation.Caller is not { } caller)
@@ -31,5 +32,5 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
     }
 
     public void RefuseForRoom(Operation operation) => Complete(operation, new Completion.Refused(
-        ErrorCode.TooManyOpenRequests, $"This client has {options.OpenRequestsMax} open requests already."));
+        ErrorCode.TooManyOpenRequests, $"The client has reached its limit of {options.OpenRequestsMax} open requests. Reduce the concurrency or increase OpenRequestsMax."));
 }

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// What the machine asks the loop that drives it to do, in order. A link's number tells one connection from the next: what is heard
-/// of an earlier one counts for nothing.
+/// An action that the machine requests from its loop. Effects are executed in order. A link number identifies a
+/// connection, and events from an earlier connection are ignored.
 /// </summary>
 internal abstract record ClientEffect
 {
@@ -12,15 +12,17 @@ internal abstract record ClientEffect
     {
     }
 
-    /// <summary>To be answered with Connected or Disconnected.</summary>
+    /// <summary>Opens a connection. The loop must respond by calling Connected or Disconnected.</summary>
     public sealed record Connect(int Link, string Endpoint) : ClientEffect;
 
     public sealed record Disconnect(int Link) : ClientEffect;
 
-    /// <summary>As <see cref="Connect"/>, but the present link stays.</summary>
+    /// <summary>
+    /// Opens a second connection like <see cref="Connect"/>, while the current connection stays open.
+    /// </summary>
     public sealed record ConnectBeside(int Link, string Endpoint) : ClientEffect;
 
-    /// <summary>The one that was opened beside it takes the present link's place.</summary>
+    /// <summary>Replaces the current connection with the second connection.</summary>
     public sealed record Move(int Link) : ClientEffect;
 
     public sealed record Send(int Link, ClientFrame Frame) : ClientEffect;
@@ -29,23 +31,27 @@ internal abstract record ClientEffect
 
     public sealed record SessionExtended(Session Session, SessionLifetime Lifetime) : ClientEffect;
 
-    /// <summary>Comes before everything that follows from it: holders hear first that they hold nothing.</summary>
+    /// <summary>
+    /// A session was lost. This effect precedes all of its consequences, so that holders are notified first.
+    /// </summary>
     public sealed record SessionLost(Session Session, string Reason) : ClientEffect;
 
-    /// <summary>The session lives on, but this is not held any more.</summary>
+    /// <summary>A grant was lost although its session is still alive.</summary>
     public sealed record HoldingLost(Holding Holding, string Reason) : ClientEffect;
 
-    /// <summary>It is known anew how much is left of its maximum.</summary>
+    /// <summary>The remaining maximum hold time of a grant was measured again.</summary>
     public sealed record HoldingExtended(Holding Holding, SessionLifetime Lifetime) : ClientEffect;
 
-    /// <summary>Somebody would have it released; nothing has changed.</summary>
+    /// <summary>Another client has requested the release of a grant, which is still held.</summary>
     public sealed record ReleaseRequested(Holding Holding, string Reason) : ClientEffect;
 
     public sealed record LeaseExtended(Lease Lease, SessionLifetime Lifetime) : ClientEffect;
 
     public sealed record LeaseLost(Lease Lease, string Reason) : ClientEffect;
 
-    /// <summary>To be taken by the stream's consumer, after all that arrived before; the machine is told when it was.</summary>
+    /// <summary>
+    /// Delivers the next item to a stream's consumer. The loop notifies the machine when the item has been consumed.
+    /// </summary>
     public sealed record Arrived(object Caller, StreamItem Item) : ClientEffect;
 
     public sealed record Completed(object Caller, Completion Completion) : ClientEffect;
@@ -57,6 +63,6 @@ internal abstract record ClientEffect
 
     public sealed record Logged(ClientEvent Event) : ClientEffect;
 
-    /// <summary>After a shutdown, last: the loop closes the link, if there is one.</summary>
+    /// <summary>The last effect after a shutdown. The loop closes the connection if one is open.</summary>
     public sealed record Stopped : ClientEffect;
 }

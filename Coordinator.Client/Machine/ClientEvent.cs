@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>What an operator of the client's process may want to read; nothing hangs on it.</summary>
+/// <summary>A diagnostic event for logs and metrics. No client behavior depends on it.</summary>
 internal abstract record ClientEvent
 {
     private ClientEvent()
@@ -11,42 +11,53 @@ internal abstract record ClientEvent
 
     public sealed record Connected(string Endpoint, string SiloId) : ClientEvent;
 
-    /// <summary>What answers there now is another cluster than before: one that was restored, or one that was meant for something else.</summary>
+    /// <summary>
+    /// The endpoint now belongs to a different cluster, either a restored cluster or an unrelated one.
+    /// </summary>
     public sealed record AnotherCluster(string Endpoint, string ClusterId, string Former) : ClientEvent;
 
-    /// <summary>The connection broke, or did not come about; another is tried when it is needed.</summary>
-    /// <param name="IsRepeated">All endpoints have been tried since the last good answer.</param>
+    /// <summary>A connection failed or could not be opened. The client reconnects when it needs a connection.</summary>
+    /// <param name="IsRepeated">Whether all endpoints have been tried since the last successful response.</param>
     public sealed record NotConnected(string Endpoint, string Reason, bool IsRepeated) : ClientEvent;
 
-    /// <summary>The leader's silo can't be reached from here: the client stays where it is, and nothing is lost by that.</summary>
+    /// <summary>
+    /// The leader's server is unreachable from this client, which keeps its current connection and loses nothing.
+    /// </summary>
     public sealed record NotMoved(string Endpoint, string Reason) : ClientEvent;
 
     public sealed record SessionOpened(long SessionId, TimeSpan Ttl) : ClientEvent;
 
     public sealed record SessionRefused(ErrorCode Code, string Reason) : ClientEvent;
 
-    /// <param name="IsStopping">By the client's own end, as its user wanted it, or because it is needed no more.</param>
+    /// <summary>A session has ended.</summary>
+    /// <param name="IsStopping">
+    /// Whether the end was intended, because the client is shutting down or no longer needs the session.
+    /// </param>
     public sealed record SessionLost(long SessionId, string Reason, bool IsStopping) : ClientEvent;
 
-    /// <summary>The cluster is asked whether it still lives.</summary>
+    /// <summary>The client is checking with the cluster whether the session is still alive.</summary>
     public sealed record SessionDoubted(long SessionId, string Reason) : ClientEvent;
 
-    /// <summary>Forced releases and requests for a release are not heard of in it for now; it is asked for again.</summary>
+    /// <summary>
+    /// The client temporarily receives no forced releases or release requests for the session, and will subscribe
+    /// again.
+    /// </summary>
     public sealed record SessionNotObserved(long SessionId, ErrorCode Code, string Reason) : ClientEvent;
 
     public sealed record HoldingLost(string Name, long Token, string Reason) : ClientEvent;
 
-    /// <summary>An acquire has waited long for what this very client holds.</summary>
+    /// <summary>An acquire has been waiting a long time for a lock that this same client holds.</summary>
     public sealed record OwnHoldingAwaited(string Name, long Token, string Label) : ClientEvent;
 
-    /// <summary>An acquire has waited long for somebody who waits for this client.</summary>
+    /// <summary>An acquire has been waiting a long time for a session that is itself waiting for this client.</summary>
     public sealed record CycleFound(string Name, string Cycle) : ClientEvent;
 
     public sealed record ReleaseRequested(string Name, long Token, string Reason) : ClientEvent;
 
-    /// <summary>It is asked for again.</summary>
+    /// <summary>A release was rejected and will be retried.</summary>
     public sealed record ReleaseRefused(ErrorCode Code, string Reason) : ClientEvent;
 
-    /// <inheritdoc cref="SessionLost"/>
+    /// <summary>A lease has ended.</summary>
+    /// <param name="IsStopping">Whether the end was intended, for example because the client is shutting down.</param>
     public sealed record LeaseLost(string Name, long Token, string Reason, bool IsStopping) : ClientEvent;
 }

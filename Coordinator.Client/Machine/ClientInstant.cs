@@ -1,13 +1,16 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// One moment on two clocks. Both can be wrong in their own way: the monotonic one may stand still while the machine
-/// sleeps, the wall clock may be set. Invariant: what has passed is the larger of the two, so that neither a sleep nor
-/// a clock set back makes a session look younger than it is (rule 13). What only the wall clock counts may also be a clock
-/// that was set: see <see cref="SessionLifetime"/>.
+/// One instant on both the monotonic clock and the wall clock. The monotonic clock can stop while the machine sleeps,
+/// and the wall clock can be set.
 /// </summary>
-/// <param name="Monotonic">Since any fixed moment.</param>
-/// <param name="Wall">Since 1970-01-01 UTC.</param>
+/// <remarks>
+/// Invariant: the elapsed time is the larger of the two differences, so neither a sleep nor a clock that is set back
+/// makes a session appear younger than it is (rule 13). Time that only the wall clock shows can also mean that the
+/// clock was set forward. See <see cref="SessionLifetime"/>.
+/// </remarks>
+/// <param name="Monotonic">The time since an arbitrary fixed origin.</param>
+/// <param name="Wall">The time since 1970-01-01 UTC.</param>
 internal readonly record struct ClientInstant(TimeSpan Monotonic, TimeSpan Wall)
 {
     public TimeSpan Since(ClientInstant earlier)

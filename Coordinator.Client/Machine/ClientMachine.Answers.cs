@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>What the silo says. Anything unexpected (repeated, late, unknown) is passed over.</summary>
+/// <summary>Handles frames from the server. Duplicate, late and unknown frames are ignored.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary><paramref name="frame"/> came in on link <paramref name="number"/>.</summary>
+    /// <summary>Handles a frame that was received on link <paramref name="number"/>.</summary>
     public void Received(int number, ServerFrame frame, ClientInstant now)
     {
         Advance(now);
@@ -15,8 +15,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Link <paramref name="number"/> has been silent for so long, and not for longer: a part of a frame, which may take its time
-    /// over a slow line, shows that the silo lives. Lets no time pass.
+    /// Records that link <paramref name="number"/> last received data <paramref name="silence"/> ago. A partial frame
+    /// on a slow link also shows that the server is alive. This method does not advance the machine's clock.
     /// </summary>
     public void Heard(int number, TimeSpan silence, ClientInstant now) => _link.HearPart(number, now.Monotonic - silence);
 
@@ -49,7 +49,7 @@ internal sealed partial class ClientMachine
                 OnWatchPage(frame.CorrelationId, frame.WatchPage);
                 break;
             case ServerFrame.BodyOneofCase.Goodbye:
-                DropLink($"It says goodbye: {frame.Goodbye.Reason}");
+                DropLink($"The server is closing the connection: {frame.Goodbye.Reason}");
                 break;
         }
     }
@@ -109,13 +109,14 @@ internal sealed partial class ClientMachine
                 _open.Close(command);
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
-                _callers.Complete(command, new Completion.OutcomeUnknown("The cluster has forgotten the write's result."));
+                _callers.Complete(command, new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
                 _open.Close(command);
                 break;
-            // Each silo has a change checked before it asks the group, which may have done it already.
+            // Each server has instances validate a change before it contacts the group, which might have applied an
+            // earlier copy.
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
                 _callers.Complete(command, new Completion.OutcomeUnknown(
-                    "The instances that run with these settings don't agree to the change now. It was sent before, and may have been done then."));
+                    "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
                 _open.CloseInDoubt(command);
                 break;
             // A server can reject a repeat without consulting the log, while an earlier copy is still in transit.
@@ -132,8 +133,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// The session is over in the log. What was sent once was therefore never executed and goes into the next
-    /// session; of what was sent before, the first sending may have been.
+    /// Handles a session that has ended in the log. A write that was sent only once was not executed and moves to the
+    /// next session. For a resent write, an earlier copy might have been executed.
     /// </summary>
     private void OnSessionGone(CommandOperation command)
     {
@@ -141,7 +142,7 @@ internal sealed partial class ClientMachine
         if (command is WriteOperation { Sends: 1, Caller: not null })
             _open.SendInNextSession(command);
         if (session.IsAlive)
-            Lose(session, "The cluster has ended it.");
+            Lose(session, "The cluster ended the session.");
         else
             EndWithSession(command);
     }
@@ -169,7 +170,7 @@ internal sealed partial class ClientMachine
         if (answer.Error == ErrorCode.SessionNotFound)
         {
             _quorum.OnHeard();
-            Lose(session, "The cluster has ended it.");
+            Lose(session, "The cluster ended the session.");
         }
         else if (answer.Error != ErrorCode.Ok)
         {
@@ -196,7 +197,7 @@ internal sealed partial class ClientMachine
             OnTransientRefusal(query, answer.Error, answer.Message, answer.LeaderHint);
             return;
         }
-        // That a question is answered says nothing about what others were refused.
+        // A response to a quorum check does not mean that other rejected requests would now succeed.
         if (_quorum.IsQuestion(query))
         {
             _quorum.OnQuestionAnswered(_open.All.Any(operation => operation is StreamOperation));

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The machine's group. Invariants: all that it sends is for its own group; of another group's positions, sessions and
-/// answers it hears nothing, since ids and log indices mean something else there.
+/// Restricts the machine to its group. Invariants: every frame that it sends is for its own group. It ignores the
+/// positions, sessions and responses of other groups, whose IDs and log indexes are unrelated.
 /// </summary>
 internal sealed partial class ClientMachine
 {
@@ -26,7 +26,9 @@ internal sealed partial class ClientMachine
         }
     }
 
-    /// <summary>Everything, before the first Welcome; in the order of submission.</summary>
+    /// <summary>
+    /// Returns all operations in submission order. None of them has been sent before the first Welcome frame.
+    /// </summary>
     private Operation[] NeverSent() =>
     [
         .. _open.All.Concat(_open.Unsent).Concat(_holdings.WaitingHere).Distinct()
@@ -43,7 +45,10 @@ internal sealed partial class ClientMachine
         _streams.EndForeign();
     }
 
-    /// <summary>From a silo that mixes groups up, which counts as silence: what is seen here must be this group's.</summary>
+    /// <summary>
+    /// Returns whether a frame belongs to another group. Such a frame comes from a faulty server and is treated as not
+    /// received.
+    /// </summary>
     private bool IsForeign(ServerFrame frame) => frame.BodyCase switch
     {
         ServerFrame.BodyOneofCase.SessionEnded => frame.SessionEnded.Group != _options.Group,

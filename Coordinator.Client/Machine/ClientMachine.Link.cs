@@ -3,13 +3,13 @@ using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>A connection comes or goes: all that is open is sent again on the next one.</summary>
+/// <summary>Handles connects and disconnects. All open requests are resent on the next connection.</summary>
 internal sealed partial class ClientMachine
 {
     private bool IsLinkNeeded => _open.Count > 0 || _open.Unsent.Count > 0 || _leases.IsAny
         || _greetings.IsAny || _sessions.IsAnyAlive;
 
-    /// <summary>The WebSocket of link <paramref name="number"/> is open.</summary>
+    /// <summary>Reports that the WebSocket of link <paramref name="number"/> is open.</summary>
     public void Connected(int number, ClientInstant now)
     {
         Advance(now);
@@ -25,7 +25,7 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>Link <paramref name="number"/> could not be opened, or is gone.</summary>
+    /// <summary>Reports that link <paramref name="number"/> could not be opened or has closed.</summary>
     public void Disconnected(int number, string reason, ClientInstant now)
     {
         Advance(now);
@@ -42,7 +42,7 @@ internal sealed partial class ClientMachine
             return;
         if (welcome.ProtocolVersion != Limits.ProtocolVersion)
         {
-            DropLink($"It speaks version {welcome.ProtocolVersion} of the protocol, not {Limits.ProtocolVersion}.");
+            DropLink($"The server uses protocol version {welcome.ProtocolVersion}, but the client requires version {Limits.ProtocolVersion}.");
             return;
         }
         if (_cluster.FindProblem(welcome) is { } problem)
@@ -52,7 +52,7 @@ internal sealed partial class ClientMachine
         }
         if (_link.IsHinted && _cluster.IsAnother(welcome.ClusterId))
         {
-            DropLink($"It belongs to cluster {welcome.ClusterId}, and not to that of the silo that has named it.");
+            DropLink($"The server belongs to cluster {welcome.ClusterId}, which is not the cluster of the server that redirected the client.");
             return;
         }
         if (_cluster.LearnId(welcome.ClusterId) is { } former)
@@ -62,12 +62,15 @@ internal sealed partial class ClientMachine
         _link.Begin(welcome.SiloId);
         _move.OnWelcome();
         _quorum.Begin();
-        // A session's life is at stake, a request's only its time: keep-alives first.
+        // Send keep-alives first. A late keep-alive can lose a session, but a late request only takes longer.
         _keepAlives.SendAll();
         _open.SendAgain();
     }
 
-    /// <summary>A request was answered; by way of another silo, if that is named.</summary>
+    /// <summary>
+    /// Records a served request. A leader hint means that the server forwarded the request, which can start a move to
+    /// the leader.
+    /// </summary>
     private void OnServed(string leaderHint)
     {
         if (_move.OnAnswer(leaderHint) && !IsStopping && !HasToStay)
@@ -75,8 +78,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Who watches something would have it told again, whoever has waited for long could lose its place, and of what is not done twice the
-    /// second answer would say so.
+    /// Whether the client must stay on its connection. After a move, a watch would be replayed, a long wait could lose
+    /// its queue position, and a request that is not idempotent would get a different response.
     /// </summary>
     private bool HasToStay => _open.All.Any(operation =>
         operation is StreamOperation { Caller: not null } or ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true }
@@ -136,7 +139,7 @@ internal sealed partial class ClientMachine
         LeaveLink();
     }
 
-    /// <summary>Whatever was sent on it is sent again on the next one.</summary>
+    /// <summary>Resets the state of the current link, so that its open requests are resent on the next link.</summary>
     private void LeaveLink()
     {
         _keepAlives.OnLinkGone();

@@ -2,13 +2,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>A session ends, by its deadline (rule 13) or by somebody's word, and with it all that is in it.</summary>
+/// <summary>
+/// Ends a session and everything in it, when its deadline passes (rule 13) or the cluster or the client ends it.
+/// </summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>The monitor of a deadline struck first: then session, holding or lease is lost for all.</summary>
+    /// <summary>
+    /// Marks a session, grant or lease as lost after its deadline monitor detected the loss before the machine did.
+    /// </summary>
     public void HostLost(object subject, ClientInstant now)
     {
-        const string Reason = "Its deadline passed while the client was not running.";
+        const string Reason = "The deadline passed while the client was paused.";
         Advance(now);
         switch (subject)
         {
@@ -25,10 +29,13 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>Whoever had it has neither released nor kept its handle. Should somebody still work under it, he hears of it first.</summary>
+    /// <summary>
+    /// Releases a grant or lease whose handle was garbage-collected without being disposed. Any work that is still
+    /// running under it is notified first.
+    /// </summary>
     public void Forget(object subject, ClientInstant now)
     {
-        const string Reason = "Its handle was forgotten without being disposed, so it is released. Keep the handle, and dispose it.";
+        const string Reason = "The handle was garbage-collected without being disposed, so the client released it. Keep a reference to the handle and dispose it.";
         Advance(now);
         if (subject is Holding { Node: not null } holding)
             _holdings.Lose(holding, Reason, isOverInLog: false);
@@ -40,7 +47,7 @@ internal sealed partial class ClientMachine
     private void OnSessionEnded(SessionEnded ended)
     {
         if (_sessions.Find(session => session.IsAlive && session.Id == ended.SessionId) is { } session)
-            Lose(session, $"The cluster has ended it: {ended.Reason}.");
+            Lose(session, $"The cluster ended the session: {ended.Reason}.");
     }
 
     private void LoseOverdueSessions()
@@ -48,22 +55,23 @@ internal sealed partial class ClientMachine
         for (int i = _sessions.Count - 1; i >= 0; i--)
         {
             if (_sessions[i].IsAlive && _sessions[i].Lifetime!.IsOver(_clock.Now))
-                GiveUp(_sessions[i], _sessions[i].Lifetime!.WhyOver(_clock.Now, "No keep-alive was answered before its deadline."));
+                GiveUp(_sessions[i], _sessions[i].Lifetime!.WhyOver(_clock.Now, "No keep-alive was confirmed before the session's deadline."));
         }
     }
 
     /// <summary>
-    /// Lost by the client's own clock: the cluster may keep it for a whole life more, and all that it holds from those who
-    /// wait. So the cluster is told, with the next connection if there is none.
+    /// Gives up a session that has expired on the client's clock. The cluster could retain it and block waiters for
+    /// another full TTL, so the client also ends it in the cluster, after reconnecting if necessary.
     /// </summary>
     private void GiveUp(Session session, string reason)
     {
-        // Who asked for a lock delay wants it after just such a loss, and only an expiry brings it.
+        // A lock delay is meant for exactly this kind of loss, and it applies only if the session expires.
         bool isToExpire = session.Holdings.Any(holding => holding.Request.LockDelay > TimeSpan.Zero);
         LoseAndEnd(session, reason, isToExpire);
     }
 
-    /// <param name="isToExpire">The cluster is not told: it ends the session by itself, later.</param>
+    /// <summary>Loses a session locally and ends it in the cluster.</summary>
+    /// <param name="isToExpire">Whether to let the session expire in the cluster instead of ending it.</param>
     private void LoseAndEnd(Session session, string reason, bool isToExpire)
     {
         long[] unreceived = FindUnreceived(session);
@@ -74,7 +82,10 @@ internal sealed partial class ClientMachine
         EndOnceAllIsSaid(session);
     }
 
-    /// <summary>Acquires of what is held at least for a time whose grants, if there were any, have come to nobody.</summary>
+    /// <summary>
+    /// Returns the request IDs of acquires with a minimum hold time or a job run whose grants, if any, no caller
+    /// received.
+    /// </summary>
     private long[] FindUnreceived(Session session)
     {
         List<long> acquires = [.. session.Holdings.Where(IsUnreceived).Select(holding => holding.RequestId)];
@@ -92,7 +103,10 @@ internal sealed partial class ClientMachine
 
     private static bool IsUnreceived(Holding holding) => holding is { IsHandedOut: false, Request.LeavesTraces: true };
 
-    /// <summary>The end of a session that was lost here would make a loss of what is still to be said in it.</summary>
+    /// <summary>
+    /// Ends a locally lost session in the cluster after its remaining operations complete. Ending it earlier would
+    /// discard their results.
+    /// </summary>
     private void EndOnceAllIsSaid(Session session)
     {
         if (!session.IsToBeEnded || session.OpenOperations > 0)
@@ -101,12 +115,15 @@ internal sealed partial class ClientMachine
         EndOnCluster(session);
     }
 
-    /// <summary>The session is over for this client, whatever the cluster thinks of it.</summary>
-    /// <param name="isOverInLog">Otherwise the cluster may still hear in it how the run of a job ended, which was before this.</param>
+    /// <summary>Ends a session on the client side, regardless of its state in the cluster.</summary>
+    /// <param name="isOverInLog">
+    /// Whether the session has ended in the log. If it has not, the result of a job run that finished earlier can still
+    /// be reported in it.
+    /// </param>
     private void Lose(Session session, string reason, bool isOverInLog = true)
     {
         bool wasAlive = session.IsAlive;
-        // One that was replaced and has nothing left is needed no more: nobody loses anything.
+        // A replaced session that has no grants left is no longer needed, so its end is not a loss.
         bool isWanted = IsStopping || !session.IsNeeded;
         _sessions.End(session);
         if (!wasAlive)
@@ -144,7 +161,7 @@ internal sealed partial class ClientMachine
                 break;
             case WriteOperation:
                 _callers.Complete(operation, new Completion.OutcomeUnknown(
-                    "The session was lost while the write was open: it may or may not have happened."));
+                    "The session was lost while the write was in flight. The write may or may not have been applied."));
                 _open.Close(operation);
                 break;
             case ReleaseOperation release:
@@ -174,7 +191,7 @@ internal sealed partial class ClientMachine
             Session session = _sessions[i];
             if (session.IsNeeded || session.OpenOperations > 0)
                 continue;
-            Lose(session, "It is needed no more.");
+            Lose(session, "The session is no longer needed.");
             EndOnCluster(session);
         }
     }

@@ -2,15 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Silos refuse: for now, for good, or since they make no sense of what was sent.</summary>
+/// <summary>Handles transient rejections, permanent rejections and protocol failures from servers.</summary>
 internal sealed partial class ClientMachine
 {
-    // With so many waits on a connection there may be no room for anything else: earlier silos take 1,024 requests, waits included.
+    // This many waits can fill a connection, because older servers accept only 1,024 open requests, including waits.
     private const int CrowdingWaitsMin = 900;
 
     private void OnTransientRefusal(Operation operation, ErrorCode code, string message, string leaderHint)
     {
-        // Nobody waits for this acquire: it is asked for again only if its cancel finds no trace of it.
+        // No caller is waiting for this acquire. It is resent only if its cancel finds no record of it.
         if (operation is AcquireOperation { Caller: null })
             operation.RetryAt = TimeSpan.MaxValue;
         else
@@ -20,7 +20,7 @@ internal sealed partial class ClientMachine
         OnRefusal(code, message, leaderHint);
     }
 
-    /// <summary>The refusal says nothing about the request.</summary>
+    /// <summary>Handles a rejection that is caused by the state of the server, not by the request.</summary>
     private void OnRefusal(ErrorCode code, string message, string leaderHint)
     {
         if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
@@ -30,8 +30,9 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Something was refused because the silo has too many requests. If those are waits, it may be the very release that they wait for.
-    /// So the last one gives way: it goes on in the log, and its answer is asked for again a little later.
+    /// Frees a request slot on an overloaded server. If waits fill the connection, the rejected request might be the
+    /// release that they are waiting for. The newest wait is therefore abandoned on the connection. It stays queued in
+    /// the log and is resent shortly afterward.
     /// </summary>
     private void LetWaitGiveWay()
     {
@@ -41,7 +42,7 @@ internal sealed partial class ClientMachine
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
         _open.Abandon(last);
         _open.OffWire(last);
-        // What nobody waits for any more is asked for again only if its cancel finds no trace of it.
+        // An acquire without a caller is resent only if its cancel finds no record of it.
         last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.BackoffMax;
         _open.Arm(last);
     }
@@ -56,13 +57,14 @@ internal sealed partial class ClientMachine
         long answeredBelow = Math.Min(command.Session!.Window.AnsweredBelow, command.Slot!.RequestId);
         if (command.Frame!.Command.AnsweredBelow < answeredBelow)
         {
-            // The one that was sent may still be read by another thread.
+            // Clone the frame, because another thread might still be reading the one that was sent.
             command.Frame = command.Frame.Clone();
             command.Frame.Command.AnsweredBelow = answeredBelow;
             return;
         }
-        // What is kept came after the oldest that is open. That one can't get in any more, however late it comes, until the log hears of
-        // a higher id. So it is over: asked for again under a new one, or, of a wait that is cancelled, not at all.
+        // The stored results are all newer than the oldest open request. The log cannot accept that request, however
+        // late it arrives, until it sees a higher ID. The request is therefore reissued under a new ID, or dropped if
+        // it is a wait that is being canceled.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
             _holdings.OnCancelAnswer(cancel, new CommandResult { Outcome = Outcome.Cancelled });
         else if (command.Slot.RequestId != answeredBelow)
@@ -73,7 +75,7 @@ internal sealed partial class ClientMachine
             _holdings.AskAnew(acquire);
     }
 
-    /// <summary>The silo could not make sense of a frame, or of the connection.</summary>
+    /// <summary>Handles a server's report that a frame or the connection is invalid.</summary>
     private void OnFailure(long correlationId, Failure failure)
     {
         if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
@@ -91,7 +93,7 @@ internal sealed partial class ClientMachine
         {
             if (failure.Code == ErrorCode.RequestTooLarge)
                 RefuseTooLarge(failure);
-            DropLink($"It refused a frame: {failure.Code}. {failure.Message}");
+            DropLink($"The server rejected a frame: {failure.Code}. {failure.Message}");
         }
     }
 
@@ -116,7 +118,7 @@ internal sealed partial class ClientMachine
             _open.CloseInDoubt(operation);
         else if (operation is not AcquireOperation acquire)
             _open.Close(operation);
-        // An earlier sending may have been understood, and wait in the log.
+        // An earlier copy might have been accepted and be waiting in the log.
         else if (acquire.Sends > 1 || acquire.Cancel is not null)
             _holdings.Withdraw(acquire);
         else
@@ -124,8 +126,9 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// An earlier silo takes a frame for too large when only what it adds to its request is too much. It doesn't say which one it
-    /// was: sent again, that one would end the next connection too, and the session with it.
+    /// Fails the writes whose frames exceed the request size limit. An older server counts the frame overhead against
+    /// the limit and does not identify the frame. Resending it would also close the next connection and eventually lose
+    /// the session.
     /// </summary>
     private void RefuseTooLarge(Failure failure)
     {
@@ -134,7 +137,7 @@ internal sealed partial class ClientMachine
             if (operation is not WriteOperation { IsOnWire: true } || operation.Frame!.CalculateSize() <= Limits.RequestBytesMax)
                 continue;
             _callers.Complete(operation, operation.Sends > 1
-                ? new Completion.OutcomeUnknown("The write is too large for this silo. Another one may have done it.")
+                ? new Completion.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
                 : new Completion.Refused(failure.Code, failure.Message));
             if (operation.Sends > 1)
                 _open.CloseInDoubt(operation);

@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Callers come and go.</summary>
+/// <summary>Handles the submission, cancellation and timeout of calls.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>Begins <paramref name="operation"/>; <paramref name="caller"/> is named in its completion.</summary>
+    /// <summary>Starts <paramref name="operation"/>. Its completion identifies <paramref name="caller"/>.</summary>
     public void Submit(Operation operation, object caller, ClientInstant now)
     {
         Advance(now);
@@ -20,7 +20,9 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>The caller no longer waits. It is told at once; what was sent is withdrawn in the background.</summary>
+    /// <summary>
+    /// Cancels a call. The caller is completed immediately, and a request that was sent is withdrawn in the background.
+    /// </summary>
     public void Cancel(Operation operation, ClientInstant now)
     {
         Advance(now);
@@ -32,7 +34,9 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>The cluster will not take the operation, which was not sent yet. Streams go on trying.</summary>
+    /// <summary>
+    /// Fails an unsent operation that the cluster would reject. Streams and releases continue to retry.
+    /// </summary>
     public void Refuse(Operation operation, ErrorCode code, string message, ClientInstant now)
     {
         Advance(now);
@@ -44,11 +48,14 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>Ends the caller's wait as its time-out does: what was sent is withdrawn, and a release goes on.</summary>
+    /// <summary>
+    /// Ends a caller's wait as if it had timed out. A request that was sent is withdrawn, but a release continues.
+    /// </summary>
     public void GiveUp(Operation operation, string reason, ClientInstant now)
     {
         Advance(now);
-        // Its caller may wait for another release of the holding by now: the client's own, or that of another name.
+        // The caller might now be waiting for another release of the same grant, issued by the client or for another
+        // name.
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
@@ -90,7 +97,7 @@ internal sealed partial class ClientMachine
             case CommandOperation command:
                 _open.Enqueue(command);
                 break;
-            // However long the cluster is away: a watcher waits for it.
+            // A watch waits for the cluster without a timeout.
             case StreamOperation stream:
                 stream.GiveUpAt = TimeSpan.MaxValue;
                 _open.Add(stream);
@@ -106,35 +113,36 @@ internal sealed partial class ClientMachine
             GiveUp(operation, $"{WhyGivenUp(operation)} {_link.Trouble}".TrimEnd());
         if (_open.Contains(operation) && _open.LookAt(operation))
         {
-            // It answers others, but perhaps it can't reach a quorum, and another silo can.
-            DropLink($"It left a request unanswered for {_options.RequestTimeout}.");
+            // The server responds to other requests, but it might have lost the quorum while another server still has
+            // it.
+            DropLink($"The server did not respond to a request within {_options.RequestTimeout}.");
             _open.Arm(operation);
         }
     }
 
     private string WhyGivenUp(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
-        ? "The wait is over, and the cluster has not answered."
-        : $"The cluster did not answer within {_options.RequestTimeout}.";
+        ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
+        : $"The cluster did not respond within {_options.RequestTimeout}.";
 
     private void GiveUp(Operation operation, string trouble)
     {
         _callers.Complete(operation, operation switch
         {
             WriteOperation { Sends: > 0 } => new Completion.OutcomeUnknown(
-                $"{trouble} The write was sent: it may or may not have happened."),
+                $"{trouble} The write was sent and may or may not have been applied."),
             ClusterOperation { Sends: > 0, IsChange: true } => new Completion.OutcomeUnknown(
-                $"{trouble} The change was sent: it may or may not have happened. It is safe to repeat."),
+                $"{trouble} The change was sent and may or may not have been applied. It is safe to retry."),
             HoldingOperation { IsDowngrade: true } => new Completion.OutcomeUnknown(
-                $"{trouble} The lock counts as shared, and the client completes the downgrade in the background."),
+                $"{trouble} The lock is now treated as shared, and the client completes the downgrade in the background."),
             HoldingOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
-                new Completion.OutcomeUnknown($"{trouble} The request was sent: it may or may not have been done."),
+                new Completion.OutcomeUnknown($"{trouble} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new Completion.Released(),
             _ => new Completion.TimedOut(trouble, _link.Refusal),
         });
         Withdraw(operation);
     }
 
-    /// <summary>Nobody waits for <paramref name="operation"/> any more.</summary>
+    /// <summary>Withdraws an operation whose caller has stopped waiting.</summary>
     private void Withdraw(Operation operation)
     {
         switch (operation)
@@ -142,12 +150,12 @@ internal sealed partial class ClientMachine
             case AcquireOperation acquire:
                 _holdings.Withdraw(acquire);
                 break;
-            // Goes on until answered: the name should not stay taken until the end of the session.
+            // A release is retried until it is confirmed, so that the name does not stay locked until the session ends.
             case ReleaseOperation:
             case ReleaseLeaseOperation:
             // The handle already counts as shared.
             case HoldingOperation { IsDowngrade: true }:
-            // What it may have been granted is given back, as soon as that is known.
+            // If the lease was granted, it is released as soon as the response arrives.
             case AcquireLeaseOperation { Sends: > 0 }:
                 _open.Arm(operation);
                 break;

@@ -3,7 +3,7 @@ using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>A session is opened when something needs one, and what waits for it is sent.</summary>
+/// <summary>Opens a session on demand and sends the operations that are waiting for it.</summary>
 internal sealed partial class ClientMachine
 {
     private void OpenSessionIfNeeded()
@@ -17,7 +17,7 @@ internal sealed partial class ClientMachine
 
     private void SendCreate(Session session)
     {
-        // A session made by the first sending would be half over by now: rather another one.
+        // A session created by the first attempt would have used half of its lifetime by now, so start a new one.
         if (session.FirstSent is { } first && _clock.Now.Since(first) >= _options.Validity(session.Ttl) / 2)
             session = _sessions.Begin(_open.NewId());
         session.FirstSent ??= _clock.Now;
@@ -47,14 +47,14 @@ internal sealed partial class ClientMachine
         }
         session.Id = result.SessionId;
         session.Phase = SessionPhase.Open;
-        // The cluster may have granted less than was asked for.
+        // The cluster might have granted a shorter TTL than the client requested.
         if (result.TtlUs > 0)
             session.Ttl = Earlier(session.Ttl, TimeSpan.FromMicroseconds(result.TtlUs));
         session.Lifetime = _options.LifetimeFrom(session.FirstSent!.Value, _options.Validity(session.Ttl));
         _effects.Add(new ClientEffect.SessionOpened(session, session.Lifetime));
         _effects.Log(new ClientEvent.SessionOpened(session.Id, session.Ttl));
         if (session.Lifetime.IsOver(_clock.Now))
-            GiveUp(session, "Its deadline passed before it was opened.");
+            GiveUp(session, "The session's deadline passed before its creation was confirmed.");
     }
 
     private void FailOpening(Session session, ErrorCode code, string message, ExceededQuota? quota = null)
@@ -115,10 +115,10 @@ internal sealed partial class ClientMachine
     /// <summary>Selects the session of an operation, which can be a draining one.</summary>
     private Session SessionOf(CommandOperation operation, Session current) => operation switch
     {
-        // Only the session that holds a lock can enter it again. Any other session would wait for this client's own hold.
+        // Only the session that holds a lock can reenter it. Any other session would wait for this client's own grant.
         AcquireOperation acquire when acquire.FindHeld(holding => holding.Session == current) is null =>
             acquire.FindHeld(holding => holding.Session.IsAlive)?.Session ?? current,
-        // All keys in one session: each that has any lasts as long as the client.
+        // Bind all keys to one session, because every session that has keys lives as long as the client.
         WriteOperation { BindsKeys: true } =>
             _sessions.Find(session => session is { IsAlive: true, HasKeys: true }) ?? current,
         _ => current,

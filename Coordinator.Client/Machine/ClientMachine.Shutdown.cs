@@ -1,15 +1,19 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>The end: holders hear of it first, then the cluster, for a bounded time.</summary>
+/// <summary>
+/// Handles shutdown. Holders are notified first, and the client then tries to notify the cluster for a bounded time.
+/// </summary>
 internal sealed partial class ClientMachine
 {
     private TimeSpan _stopBy = TimeSpan.MaxValue;
     private bool _stopped;
 
-    /// <summary>It was shut down, and may still tell the cluster so.</summary>
+    /// <summary>Whether a shutdown has started. The machine might still be notifying the cluster.</summary>
     public bool IsStopping => _stopBy != TimeSpan.MaxValue;
 
-    /// <summary>Ends all sessions and stops, or gives up telling the cluster after a while.</summary>
+    /// <summary>
+    /// Ends all sessions and then stops. The machine also stops if the cluster does not confirm in time.
+    /// </summary>
     public void Shutdown(ClientInstant now)
     {
         Advance(now);
@@ -28,7 +32,8 @@ internal sealed partial class ClientMachine
         foreach (Operation operation in _open.InOrder())
         {
             _callers.Complete(operation, new Completion.Stopped());
-            // No session's end gives back a lease, nor tells how the run of a job ended.
+            // Keep the operations that ending a session does not replace, such as releasing a lease or reporting a
+            // job's result.
             if (operation is not (EndSessionOperation or RevokeOperation or ReleaseOperation or ReleaseLeaseOperation or AcquireLeaseOperation { Sends: > 0 }))
                 _open.Close(operation);
         }
@@ -46,14 +51,14 @@ internal sealed partial class ClientMachine
     private void StopSession(Session session)
     {
         const string Reason = "The client was disposed.";
-        // Who still works under it is not the cluster's to wait for any longer than for somebody who has died.
+        // Work might still be running under such a grant. Let the session expire, as if the process had crashed.
         bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire);
         if (isToExpire)
         {
             foreach (Holding other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
                 _holdings.Lose(other, Reason, isOverInLog: false);
         }
-        // Holders hear of it before the cluster does: no one else may hold it while they think they do.
+        // Notify the holders before the cluster, so that no other client gets a lock that they still believe they hold.
         LoseAndEnd(session, Reason, isToExpire);
     }
 

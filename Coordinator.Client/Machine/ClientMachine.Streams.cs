@@ -2,13 +2,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>What comes in on streams, and how they end.</summary>
+/// <summary>Handles stream pages and the end of streams.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>So many tries take longer than a silo needs to notice that a connection is gone.</summary>
+    /// <summary>
+    /// The maximum number of attempts to resume a stream. They take longer than a server needs to detect a lost
+    /// connection.
+    /// </summary>
     private const int ResumesMax = 20;
 
-    /// <summary>The consumer is done with items that were delivered to it.</summary>
+    /// <summary>Reports that the consumer has finished processing delivered items.</summary>
     public void Taken(StreamOperation stream, int items, long bytes, ClientInstant now)
     {
         Advance(now);
@@ -42,7 +45,8 @@ internal sealed partial class ClientMachine
     private void OnStreamEnded(StreamOperation stream, WatchPage page)
     {
         _open.OffWire(stream);
-        // A watch that is taken up again may still be counted where it was: a silo notices within 15 s that a connection is gone.
+        // A resumed watch can still count against the quota on its old connection, which a server detects as lost
+        // within 15 s.
         bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < ResumesMax;
         if (ErrorRules.IsTransient(page.Error) || isCountedTwice)
         {
@@ -50,7 +54,7 @@ internal sealed partial class ClientMachine
             return;
         }
         _link.OnGoodAnswer();
-        // Of the session's end its keep-alives tell.
+        // The end of a session is detected by its keep-alives.
         if (stream is SessionStream { Session: { } session } && page.Error != ErrorCode.SessionNotFound)
         {
             _holdings.ObserveLater(session, page.Error, page.Message);

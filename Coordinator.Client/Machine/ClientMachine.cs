@@ -3,12 +3,16 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// All that the client decides: when to connect and to whom, sessions and their deadlines, what is sent, repeated,
-/// cancelled and answered. A pure machine: inputs with the time they happened at, effects out through
-/// <see cref="TakeEffects"/>; no clock, task, thread or randomness of its own. Invariant: after every input, no session
-/// that is past its deadline is alive, and each caller is told exactly once. Not thread-safe.
+/// The deterministic state machine that makes all client decisions about connections, sessions, deadlines, retries,
+/// cancellation and results.
 /// </summary>
-/// <remarks>What has a state is a part, with a type of its own; here is what happens between them.</remarks>
+/// <remarks>
+/// <para>The machine receives timestamped inputs and returns effects through <see cref="TakeEffects"/>. It has no
+/// clock, task, thread or randomness of its own, and it is not thread-safe. Each stateful component is a separate type,
+/// and this class coordinates them.</para>
+/// <para>Invariants: after every input, no session that is past its deadline is alive. Each caller is completed exactly
+/// once.</para>
+/// </remarks>
 internal sealed partial class ClientMachine
 {
     private readonly MachineOptions _options;
@@ -67,7 +71,7 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>The monotonic moment at which the machine wants a <see cref="Tick"/> at the latest.</summary>
+    /// <summary>Returns the latest monotonic time at which <see cref="Tick"/> must be called.</summary>
     public TimeSpan NextTick()
     {
         TimeSpan next = Earlier(_open.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
@@ -75,7 +79,7 @@ internal sealed partial class ClientMachine
         return _clock.AskForTick(Earlier(next, _stopped ? TimeSpan.MaxValue : _stopBy));
     }
 
-    /// <summary>Lets time pass: what is over by now is over, before anything else is looked at.</summary>
+    /// <summary>Advances the clock and processes all expired deadlines before an input is handled.</summary>
     private void Advance(ClientInstant now)
     {
         _clock.Advance(now);
@@ -92,7 +96,7 @@ internal sealed partial class ClientMachine
             OnDue(due);
     }
 
-    /// <summary>Sends whatever can be sent now.</summary>
+    /// <summary>Sends everything that can be sent now.</summary>
     private void Work()
     {
         if (_stopped)

@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Describes a group's peers or changes them: outside any session, and sent again as it is when a link is lost. Each change is safe to repeat.
+/// Describes or changes a group's peers outside any session. The request is resent unchanged after a lost connection,
+/// because every change is safe to retry.
 /// </summary>
 internal sealed class ClusterOperation(ClusterRequest request) : Operation
 {

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>What a caller is told of its request, once. All cases are here.</summary>
+/// <summary>
+/// The result of a request, which its caller receives exactly once. The nested records are the only cases.
+/// </summary>
 internal abstract record Completion
 {
     private Completion()
@@ -13,47 +15,56 @@ internal abstract record Completion
 
     public sealed record Opened(Session Session) : Completion;
 
-    /// <summary>How many groups the cluster has.</summary>
+    /// <summary>The number of groups in the cluster is known.</summary>
     public sealed record Greeted(int Groups) : Completion;
 
-    /// <summary>Never sent, as it is for another group: to be submitted there.</summary>
+    /// <summary>The operation belongs to another group. It was not sent and must be submitted to that group.</summary>
     public sealed record Elsewhere(Scope Scope) : Completion;
 
     public sealed record Leased(Lease Lease) : Completion;
 
-    /// <summary>Certain: nothing is held, and nothing will be.</summary>
+    /// <summary>The acquire definitely failed. Nothing is held, and no late grant will follow.</summary>
     public sealed record NotAcquired : Completion;
 
-    /// <summary>Released, or nothing was held any more, or the session's end releases it.</summary>
+    /// <summary>The grant was released, was no longer held, or will be released by the end of its session.</summary>
     public sealed record Released : Completion;
 
-    /// <summary>The log's answer to a write, a refusal included.</summary>
-    /// <param name="SessionId">In which it was made.</param>
+    /// <summary>The log's response to a write, which can be a rejection.</summary>
+    /// <param name="SessionId">The session in which the write was made.</param>
     public sealed record Answered(CommandAnswer Answer, long SessionId = 0) : Completion;
 
-    /// <summary>The cluster can't tell this watcher any more.</summary>
-    /// <param name="CompactedRevision">The oldest that can still be read, if it was compaction; otherwise 0.</param>
-    /// <param name="Quota">That would have been exceeded; null: none.</param>
+    /// <summary>The cluster ended the stream with an error.</summary>
+    /// <param name="CompactedRevision">
+    /// The oldest readable revision if compaction ended the stream, or 0 otherwise.
+    /// </param>
+    /// <param name="Quota">The quota that would have been exceeded, if any.</param>
     public sealed record StreamEnded(ErrorCode Code, string Message, long CompactedRevision, ExceededQuota? Quota = null) : Completion;
 
-    /// <summary>The group's answer to an operator, a refusal included.</summary>
+    /// <summary>The group's response to an administrative request, which can be a rejection.</summary>
     public sealed record Administered(ClusterAnswer Answer) : Completion;
 
-    /// <param name="ClusterId">Of the cluster that answered; empty: its silo has not said.</param>
+    /// <summary>The response to a query.</summary>
+    /// <param name="ClusterId">
+    /// The ID of the responding cluster, or an empty string if the server did not report it.
+    /// </param>
     public sealed record Read(QueryAnswer Answer, string ClusterId = "") : Completion;
 
-    /// <summary>Nothing was done.</summary>
-    /// <param name="Quota">That would have been exceeded; null: none.</param>
+    /// <summary>The request was rejected and had no effect.</summary>
+    /// <param name="Quota">The quota that would have been exceeded, if any.</param>
     public sealed record Refused(ErrorCode Code, string Message, ExceededQuota? Quota = null) : Completion;
 
-    /// <summary>A write that may or may not have happened.</summary>
+    /// <summary>A write may or may not have been applied.</summary>
     public sealed record OutcomeUnknown(string Message) : Completion;
 
-    /// <summary>No answer in time; nothing was done, or what was done is being undone.</summary>
-    /// <param name="Refusal">What a silo has said meanwhile; null: none answers.</param>
+    /// <summary>No response arrived in time. The request had no effect, or its effect is being undone.</summary>
+    /// <param name="Refusal">
+    /// The error that a server reported in the meantime, or <see langword="null"/> if no server responded.
+    /// </param>
     public sealed record TimedOut(string Message, ErrorCode? Refusal) : Completion;
 
-    /// <summary>The caller left; it is told at once, whatever is still to be tidied up.</summary>
+    /// <summary>
+    /// The caller canceled the request. It is completed immediately, and any cleanup continues in the background.
+    /// </summary>
     public sealed record Cancelled : Completion;
 
     /// <summary>The client was disposed.</summary>

@@ -3,15 +3,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The changes of a key, or of all keys with a prefix. Invariants: a revision is delivered whole, once, after all before
-/// it; everything below <see cref="_next"/> has been.
+/// Streams the changes to a key or a key prefix. Invariants: each revision is delivered completely, once and in order.
+/// All revisions below <see cref="_next"/> have been delivered.
 /// </summary>
 internal sealed class ConfigStream(WatchConfig watch, bool reportProgress = false) : StreamOperation
 {
-    // The first revision that is not delivered; 0: the cluster has not said yet where "from now" begins.
+    // The first undelivered revision, or 0 if the cluster has not yet reported where a watch from the current revision
+    // starts.
     private long _next = watch.FromRevision;
 
-    // Of the revision that has begun on a page and continues on the next one.
+    // The events of a revision that continues on the next page.
     private readonly List<ConfigEvent> _half = [];
 
     private long HalfRevision => _half.Count == 0 ? 0 : _half[0].Entry.ModifyRevision;
@@ -39,7 +40,7 @@ internal sealed class ConfigStream(WatchConfig watch, bool reportProgress = fals
         }
         if (!page.Continues && _half.Count > 0)
             Finish(items);
-        // A mark within a revision is not reached before the rest of it has come.
+        // Do not advance past a revision until all of its events have arrived.
         long mark = _half.Count == 0 ? page.NextRevision : Math.Min(page.NextRevision, HalfRevision);
         if (mark > _next)
         {

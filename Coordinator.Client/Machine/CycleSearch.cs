@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Whether an acquire that waits for long waits for its own client: read from the cluster step by step, beginning with those
-/// who wait for what the client holds, and those who wait for them. Invariant: it ends after a bounded number of reads.
+/// Determines whether a long-waiting acquire is part of a wait cycle through its own client. The search queries the
+/// cluster one step at a time. It starts with the sessions that wait for this client's grants and continues with the
+/// sessions that wait for those. Invariant: the number of reads is bounded.
 /// </summary>
 internal sealed class CycleSearch(AcquireOperation acquire)
 {
@@ -12,7 +13,7 @@ internal sealed class CycleSearch(AcquireOperation acquire)
 
     private readonly long _self = acquire.Session!.Id;
 
-    // Sessions before the acquire, as holders or in the queue, each with the resource.
+    // The sessions that block the acquire as holders or earlier waiters, each with the name of the resource.
     private readonly Dictionary<long, string> _ahead = [];
     private readonly Dictionary<long, Step> _reached = [];
     private readonly Queue<(Query Query, Step? Step)> _toRead = new();
@@ -21,13 +22,14 @@ internal sealed class CycleSearch(AcquireOperation acquire)
 
     public AcquireOperation Acquire { get; } = acquire;
 
-    /// <summary>The cycle, for a person; null while none is found.</summary>
+    /// <summary>A readable description of the cycle, or <see langword="null"/> if no cycle has been found.</summary>
     public string? Found { get; private set; }
 
     public Query Begin() =>
         new() { Serializable = true, GetWait = new GetWait { SessionId = _self, RequestId = Acquire.Slot!.RequestId } };
 
-    /// <returns>What to read next; null: that was all.</returns>
+    /// <summary>Processes the response to the previous query.</summary>
+    /// <returns>The next query, or <see langword="null"/> if the search is complete.</returns>
     public Query? Take(QueryAnswer answer)
     {
         if (_reads++ == 0)
@@ -66,7 +68,9 @@ internal sealed class CycleSearch(AcquireOperation acquire)
         }
     }
 
-    /// <summary>Who would lead in the place of the holder is kept from nothing.</summary>
+    /// <summary>
+    /// Queues a read of a resource's waiters. Elections are skipped, because a waiting candidate is not blocked.
+    /// </summary>
     private void Read(HoldingKind kind, string name, Step? holder)
     {
         if (kind != HoldingKind.Election)
@@ -82,7 +86,7 @@ internal sealed class CycleSearch(AcquireOperation acquire)
                 continue;
             if (_ahead.TryGetValue(waiter.SessionId, out string? wanted))
             {
-                Found = $"This client waits for \"{wanted}\" behind {step}.";
+                Found = $"This client is waiting for \"{wanted}\" behind {step}.";
                 return;
             }
             Query holdings = new() { Serializable = true, GetSession = new GetSession { SessionId = waiter.SessionId } };
@@ -90,10 +94,13 @@ internal sealed class CycleSearch(AcquireOperation acquire)
         }
     }
 
-    /// <param name="Behind">Null: the client itself.</param>
+    /// <summary>One edge in the chain of waiting sessions.</summary>
+    /// <param name="Behind">
+    /// The step of the session that this one waits for, or <see langword="null"/> if it waits for this client.
+    /// </param>
     private sealed record Step(long Session, string Name, Step? Behind)
     {
         public override string ToString() =>
-            $"session {Session}, which waits for \"{Name}\" behind {Behind?.ToString() ?? "this client"}";
+            $"session {Session}, which is waiting for \"{Name}\" behind {Behind?.ToString() ?? "this client"}";
     }
 }

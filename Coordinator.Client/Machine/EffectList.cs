@@ -1,6 +1,6 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>What the loop has still to do, in order.</summary>
+/// <summary>The effects that the loop has not executed yet, in order.</summary>
 internal sealed class EffectList
 {
     private List<ClientEffect> _effects = [];
@@ -10,7 +10,10 @@ internal sealed class EffectList
 
     public void Log(ClientEvent happened) => Add(new ClientEffect.Logged(happened));
 
-    /// <summary>Those since the last call. The list is used again: it is good until the call after the next.</summary>
+    /// <summary>
+    /// Returns the effects that were added since the last call. The list is reused, so the caller must process it
+    /// before taking effects again.
+    /// </summary>
     public IReadOnlyList<ClientEffect> Take()
     {
         List<ClientEffect> taken = _effects;

@@ -1,9 +1,11 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>Done when it is known how many groups the cluster has; nothing is sent for it but a connection's greeting.</summary>
+/// <summary>
+/// An operation that completes when the number of groups is known. It sends nothing except the connection's greeting.
+/// </summary>
 internal sealed class GreetOperation : Operation;
 
-/// <summary>Callers who wait for the first Welcome alone, in order.</summary>
+/// <summary>The callers that are waiting only for the first Welcome frame, in order.</summary>
 internal sealed class Greetings(KnownCluster cluster, Callers callers, OpenOperations open)
 {
     private readonly List<GreetOperation> _greets = [];

@@ -3,15 +3,17 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// When holdings end that do so before their session. A maximum hold counts from the grant in log time; the client counts from a
-/// moment that is certainly not after it, so that its own deadline comes first (rule 13).
+/// Tracks the deadlines of grants that end before their session. The cluster measures a maximum hold from the grant in
+/// log time. The client measures it from a moment that is no later than the grant, so that its own deadline comes first
+/// (rule 13).
 /// </summary>
 internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
 {
-    // A grant that came this soon after its request is counted from the sending: that costs at most this part of the hold.
+    // If a grant arrives within 1/PromptGrantParts of the maximum hold, the hold is measured from the time the request
+    // was sent.
     private const int PromptGrantParts = 10;
 
-    // With a maximum, or with what an entered one has left of it.
+    // Grants that have their own maximum hold, or that reentered a grant with one.
     private readonly TimerHeap<Holding> _timers = new();
 
     public TimeSpan NextDue => _timers.NextDue;
@@ -20,7 +22,9 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
 
     public void Remove(Holding holding) => _timers.Remove(holding);
 
-    /// <summary>Whether too much of the maximum is lost if it counts from the sending.</summary>
+    /// <summary>
+    /// Returns whether measuring from the time the request was sent would lose too much of the maximum hold.
+    /// </summary>
     public bool IsLate(ClientInstant sent, TimeSpan maxHold) =>
         maxHold > TimeSpan.Zero && clock.Now.Since(sent) > maxHold / PromptGrantParts;
 
@@ -35,7 +39,7 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     /// </summary>
     public void SetMeasured(Holding holding, ClientInstant from, TimeSpan remaining)
     {
-        // After a jump of the wall clock, only the measurement is certain.
+        // After a jump of the wall clock, only the measurement is reliable.
         SessionLifetime? known = holding is { Unmeasured: null, Lifetime: { } lifetime } && lifetime.JumpSeenAt == TimeSpan.MinValue ? lifetime : null;
         Set(holding, from, remaining);
         if (known?.Remaining(clock.Now) > holding.Lifetime!.Remaining(clock.Now))
@@ -50,7 +54,8 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         Set(holding, holding.Lifetime?.RenewedAt(from, validity) ?? options.LifetimeFrom(from, validity));
     }
 
-    /// <param name="lifetime">Null: it has no maximum.</param>
+    /// <summary>Sets the lifetime of a grant and arms its timer.</summary>
+    /// <param name="lifetime">The lifetime, or <see langword="null"/> if the grant has no maximum hold.</param>
     public void Set(Holding holding, SessionLifetime? lifetime)
     {
         if (lifetime is null)
@@ -59,7 +64,7 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         SetTimer(holding);
     }
 
-    /// <summary>An upgrade was granted: the end of what was upgraded is over with that.</summary>
+    /// <summary>Replaces the deadline of a shared grant with the deadline of its granted upgrade.</summary>
     public void Replace(Holding holding, ClientInstant sent)
     {
         holding.GiveBackAt = TimeSpan.MaxValue;
@@ -71,14 +76,17 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         Set(holding, sent, holding.Request.MaxHold);
     }
 
-    /// <summary>This client gives it back by then, whatever the cluster would allow.</summary>
+    /// <summary>
+    /// Schedules the client to release the grant after <paramref name="maxHold"/>, even if the cluster would allow a
+    /// longer hold.
+    /// </summary>
     public void GiveBackAfter(Holding holding, TimeSpan maxHold)
     {
         holding.GiveBackAt = clock.Monotonic + maxHold;
         SetTimer(holding);
     }
 
-    /// <summary>The wall clock may have gone another way than the monotonic one.</summary>
+    /// <summary>Recomputes all timers, because the wall clock might have diverged from the monotonic clock.</summary>
     public void SetTimersAnew()
     {
         foreach (Holding holding in _timers.ToArray())
@@ -91,7 +99,8 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         if (holding.Lifetime is { } lifetime)
         {
             due = Earlier(due, clock.Monotonic + lifetime.LossDueIn(clock.Now));
-            // Another thread may have seen the jump a moment after this input. Asked before that, it would be due again and again, for ever.
+            // Another thread might have seen the jump just after this input's time. Arming the timer for the current
+            // time would then make it fire forever.
             if (holding.MeasuredAt < lifetime.JumpSeenAt)
                 due = Earlier(due, lifetime.JumpSeenAt);
         }

@@ -2,13 +2,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>One object, so that token and floors are always of the same grant.</summary>
-/// <param name="Floors">Of each resource, the lowest token still held on it at the grant.</param>
+/// <summary>Combines a fencing token with its floors, so that readers always see values from the same grant.</summary>
+/// <param name="Floors">For each resource, the lowest token that was still held at the time of the grant.</param>
 internal sealed record Grant(long Token, IReadOnlyList<long> Floors);
 
 /// <summary>
-/// What one acquire was granted to one of the client's sessions: one resource, or several together. Invariant: in its
-/// session's list exactly while neither released nor lost.
+/// The grant of one acquire to one of the client's sessions, for one or several resources. Invariant: it is in its
+/// session's list exactly while it is neither released nor lost.
 /// </summary>
 internal sealed class Holding(Session session, AcquireRequest request, IReadOnlyList<LocalQueue> queues) : ITimed
 {
@@ -20,12 +20,12 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 
     public AcquireRequest Request { get; } = request;
 
-    /// <summary>The client's own queues that it occupies.</summary>
+    /// <summary>The local queues that this grant occupies.</summary>
     public IReadOnlyList<LocalQueue> Queues { get; } = queues;
 
     public string Name => Request.Names[0];
 
-    /// <summary>Of its acquire.</summary>
+    /// <summary>The request ID of the acquire.</summary>
     public required long RequestId { get; init; }
 
     /// <summary>The <see cref="AcquireOperation.Arrival"/> of the acquire that uses the lock.</summary>
@@ -40,7 +40,7 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 
     int ITimed.HeapIndex { get; set; } = -1;
 
-    /// <summary>Another one after an upgrade. Its handle reads it here, in any thread.</summary>
+    /// <summary>The current token and floors, which an upgrade replaces. The handle reads them on any thread.</summary>
     public Grant Grant
     {
         get => _grant;
@@ -59,23 +59,27 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     /// <summary>The latest downgrade that the cluster has not confirmed, or null.</summary>
     public HoldingOperation? Downgrade { get; set; }
 
-    /// <summary>How long the cluster is certain to leave it, apart from its session; null without a maximum.</summary>
+    /// <summary>
+    /// The time for which the cluster is guaranteed not to revoke the grant, apart from the end of its session. It is
+    /// <see langword="null"/> if there is no maximum hold.
+    /// </summary>
     public SessionLifetime? Lifetime { get; set; }
 
     /// <summary>
-    /// When this client gives it back: who enters once more what has another maximum, or none, has his own here. By the monotonic clock;
-    /// nobody else is granted it meanwhile.
+    /// The monotonic time at which the client releases the grant itself. This enforces the maximum hold of a reentry
+    /// whose original grant has a different limit or none. No other session can be granted the lock before then.
     /// </summary>
     public TimeSpan GiveBackAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>A caller has it, or has had it.</summary>
+    /// <summary>Whether the grant has been returned to a caller.</summary>
     public bool IsHandedOut { get; set; }
 
-    /// <summary>When the cluster was last asked how much of its maximum is left.</summary>
+    /// <summary>The time at which the client last queried the remaining maximum hold.</summary>
     public TimeSpan MeasuredAt { get; set; } = TimeSpan.MinValue;
 
     /// <summary>
-    /// Something works under it that may go on after the client's end: nobody else gets it before its session has expired. Set in any thread.
+    /// Whether work under this grant can outlive the client, so that the session must expire instead of being closed.
+    /// Any thread can set this property.
     /// </summary>
     public bool IsLeftToExpire
     {
@@ -83,31 +87,45 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
         set => _isLeftToExpire = value;
     }
 
-    /// <summary>Its holder was told that others would have it released.</summary>
+    /// <summary>Whether the holder has been notified of a release request.</summary>
     public bool IsReleaseRequested { get; set; }
 
-    /// <summary>The session may go on holding it when its handle is released.</summary>
+    /// <summary>Whether the session can cache the lock after its handle is released.</summary>
     public bool IsKept { get; set; }
 
-    /// <summary>Its place among those that are held and not used; null: somebody has its handle.</summary>
+    /// <summary>
+    /// The node in the list of unused cached locks, or <see langword="null"/> if a caller has the handle.
+    /// </summary>
     public LinkedListNode<Holding>? Unused { get; set; }
 
-    /// <summary>How the run of a job ended that it was taken for. Set before its release is asked for.</summary>
+    /// <summary>
+    /// The result of the job run that this lock was acquired for. It is set before the release is requested.
+    /// </summary>
     public RunResult? Result { get; set; }
 
-    /// <summary>It has a maximum, and how much is left of it has still to be asked for.</summary>
+    /// <summary>Whether the grant has a maximum hold whose remaining time must still be queried.</summary>
     public bool IsEndUnknown { get; set; }
 
-    /// <summary>Whose caller gets it once it is known how much of its maximum is left; null once handed out.</summary>
+    /// <summary>
+    /// The acquire that receives this grant when the remaining maximum hold is known, or <see langword="null"/> after
+    /// the grant has been returned.
+    /// </summary>
     public AcquireOperation? Unmeasured { get; set; }
 
-    /// <summary>What watches this holding's deadline: the client's threads know its type.</summary>
+    /// <summary>
+    /// The monitor of this grant's deadline. It is opaque to the machine, and only the client's threads know its type.
+    /// </summary>
     public object? Monitor { get; set; }
 
-    /// <summary>Null once a release is under way, or it or the session is lost.</summary>
+    /// <summary>
+    /// The node in the session's list, or <see langword="null"/> after a release has started or the grant or session is
+    /// lost.
+    /// </summary>
     public LinkedListNode<Holding>? Node { get; set; }
 
-    /// <summary>Its releases that are not confirmed, one for each resource; the caller, if there is one, waits for the first.</summary>
+    /// <summary>
+    /// The unconfirmed releases, one for each resource. A waiting caller is attached to the first one.
+    /// </summary>
     public List<ReleaseOperation> Releasing { get; } = [];
 
     public void Take(CommandResult result)
@@ -127,6 +145,9 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
         Result = Result,
     };
 
-    /// <summary>Others who are told that it is exclusive go on being told so.</summary>
+    /// <summary>
+    /// Creates the command that downgrades this grant only. Other reentries that were granted the lock as exclusive
+    /// keep it exclusive.
+    /// </summary>
     public DowngradeLock ToDowngradeLock() => new() { Name = Name, Token = Token, AcquireRequestId = RequestId };
 }

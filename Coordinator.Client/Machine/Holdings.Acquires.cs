@@ -3,12 +3,12 @@ using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>An acquire waits behind others of this client first, and then in the log (rule 16).</summary>
+/// <summary>Handles acquires, which wait first in the client's local queues and then in the log (rule 16).</summary>
 internal sealed partial class Holdings
 {
     public void BeginAcquire(AcquireOperation acquire)
     {
-        // Passed on from another group's machine, its wait goes on.
+        // An acquire that another group's machine forwarded keeps its original deadline.
         if (acquire.IsBounded && acquire.WaitEnd == TimeSpan.MaxValue)
         {
             acquire.WaitEnd = clock.Monotonic + acquire.Wait;
@@ -36,7 +36,7 @@ internal sealed partial class Holdings
         }
         else if (IsOwnDeadlock(acquire))
         {
-            callers.Complete(acquire, new Completion.Refused(ErrorCode.DeadlockDetected, "This client holds it already, and would wait for itself."));
+            callers.Complete(acquire, new Completion.Refused(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire would wait for itself."));
             Serve(acquire.Queues);
         }
         else
@@ -52,7 +52,10 @@ internal sealed partial class Holdings
         : holding.Queues[0].IsUpgradeWanted ? ErrorCode.UpgradeInProgress
         : null;
 
-    /// <summary>Nobody of this client is in the way: on to the cluster.</summary>
+    /// <summary>
+    /// Sends an acquire to the cluster, or serves it from a cached lock, after no other caller of this client blocks
+    /// it.
+    /// </summary>
     private void PassOn(AcquireOperation acquire)
     {
         _queues.TakeSlot(acquire);
@@ -67,7 +70,7 @@ internal sealed partial class Holdings
             return;
         }
         AwaitDowngrade(shared);
-        // In no other session than that of what it upgrades.
+        // An upgrade must run in the session that holds the shared lock.
         open.Assign(acquire, shared.Session);
         SetWaitLimits(acquire);
         open.Add(acquire);
@@ -79,12 +82,12 @@ internal sealed partial class Holdings
             Serve(queue);
     }
 
-    /// <summary>An occupant is gone, or has changed: the next in the queue go to the cluster.</summary>
+    /// <summary>Sends the next waiters of a local queue to the cluster after an occupant has left or changed.</summary>
     private void Serve(LocalQueue queue)
     {
         while (_queues.TakeNext(queue) is { } next)
         {
-            // Only now does it depend on the cluster.
+            // The request timeout starts now, because only now does the acquire depend on the cluster.
             next.GiveUpAt = UnsentEnd(next);
             PassOn(next);
         }
@@ -95,7 +98,7 @@ internal sealed partial class Holdings
     private void OnLooked(LocalQueue queue, bool isAwaited)
     {
         queue.IsLookedAt = false;
-        // The queue of now may be another one.
+        // An idle queue might have been replaced by a new queue for the same name.
         if (queue.IsIdle)
             return;
         queue.IsAwaited &= isAwaited;
@@ -105,7 +108,7 @@ internal sealed partial class Holdings
             _queues.LookForWaiters([queue]);
     }
 
-    /// <summary>It waits no more among this client's own; who stood behind it may be served.</summary>
+    /// <summary>Removes an acquire from the local queues and serves the waiters behind it.</summary>
     private void StopLocalWait(AcquireOperation acquire)
     {
         bool wasBlocking = !_queues.CanBePassed(acquire);
@@ -139,7 +142,7 @@ internal sealed partial class Holdings
         }
     }
 
-    /// <summary>It occupies nothing any more.</summary>
+    /// <summary>Removes an acquire as an occupant of its local queues and releases its wait slot.</summary>
     public void LeaveQueues(AcquireOperation acquire)
     {
         foreach (LocalQueue queue in acquire.Queues)
@@ -158,18 +161,23 @@ internal sealed partial class Holdings
         acquire.CancelAt = isWaiting ? acquire.WaitEnd + options.WaitGrace : TimeSpan.MaxValue;
         // Once sent, an unbounded wait lasts as long as its session.
         TimeSpan end = acquire.WaitEnd > clock.Monotonic ? acquire.WaitEnd : clock.Monotonic;
-        // So does a run: given up too early, one that was granted would be lost without having begun.
+        // The same applies to a job run. If the client gave up too early, a granted run would be lost before it
+        // started.
         acquire.GiveUpAt = acquire is { IsBounded: true, Request.Run: null } ? end + options.LastAnswerMax : TimeSpan.MaxValue;
     }
 
-    /// <summary>When an acquire that doesn't get to the cluster is given up: as any request, and not long after its wait would be over.</summary>
+    /// <summary>
+    /// Returns the deadline for an acquire that cannot reach the cluster. This is the request timeout, but no later
+    /// than shortly after the end of its wait.
+    /// </summary>
     private TimeSpan UnsentEnd(AcquireOperation acquire)
     {
         TimeSpan usual = clock.Monotonic + options.RequestTimeout;
         return acquire.IsBounded ? Earlier(usual, Later(acquire.WaitEnd, clock.Monotonic + options.LastAnswerMax)) : usual;
     }
 
-    /// <returns>Whether nothing else is to be looked at.</returns>
+    /// <summary>Handles the timers of an acquire that are due.</summary>
+    /// <returns><see langword="true"/> if the acquire needs no further timeout handling.</returns>
     public bool OnAcquireDue(AcquireOperation acquire)
     {
         if (clock.Monotonic >= acquire.IsLongAt)
@@ -186,7 +194,8 @@ internal sealed partial class Holdings
                 EndLocalWait(acquire);
             return true;
         }
-        // The silo should have ended the wait: a caller is told "not acquired" only on the log's word.
+        // The server should have ended the wait by now. Cancel it in the log, because only the log can confirm "not
+        // acquired".
         if (acquire.Session is not null && acquire.Cancel is null && clock.Monotonic >= acquire.CancelAt)
             BeginCancel(acquire, releaseIfGranted: false);
         return false;
@@ -205,8 +214,8 @@ internal sealed partial class Holdings
                 BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);
             return;
         }
-        // Refused before it was logged, by a leader that has not applied the upgrade, or whose program is an earlier one. An earlier
-        // sending may wait in the log, or have been granted.
+        // A leader that runs an older version or has not applied the upgrade rejected the request before logging it. An
+        // earlier copy might be waiting in the log or might have been granted.
         if (result.Error is ErrorCode.MemberNotUpgraded or ErrorCode.InvalidRequest && acquire.Sends > 1)
         {
             callers.Complete(acquire, new Completion.Refused(result.Error, answer.Message));
@@ -231,7 +240,8 @@ internal sealed partial class Holdings
             EndCanceled(acquire);
             return;
         }
-        // Cancelled by nobody here, or overtaken by this client's own release: asked for anew, as long as it may wait.
+        // If the wait was canceled by something other than this client, or overtook this client's own release, acquire
+        // again while time remains.
         bool isAskedAnew = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
             && (CanWait(acquire) || MetAnotherTry(acquire, result));
         if (isAskedAnew || MakeRoomFor(acquire, result))
@@ -245,7 +255,7 @@ internal sealed partial class Holdings
             return;
         }
         if (result.Error == ErrorCode.LockNotHeld && acquire.Upgrades is { Node: not null } gone)
-            Lose(gone, "The cluster has ended it.", isOverInLog: true);
+            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         callers.Complete(acquire, isEnd || isRepeatable
             ? new Completion.NotAcquired()
             : new Completion.Refused(result.Error, answer.Message, result.Quota));
@@ -259,12 +269,14 @@ internal sealed partial class Holdings
         open.Arm(acquire);
     }
 
-    /// <summary>What it holds it goes on holding; there is room in the next one.</summary>
+    /// <summary>
+    /// Moves an acquire from a full session to the next session. The full session keeps its existing grants.
+    /// </summary>
     private void LeaveFullSession(AcquireOperation acquire)
     {
-        // To enter it once more would have taken no room.
+        // A reentry needs no capacity, so the grant that this acquire meant to reenter has ended.
         if (acquire.Joins is { Node: not null } gone)
-            Lose(gone, "The cluster has ended it.", isOverInLog: true);
+            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         if (acquire.Session == sessions.Current)
             DrainCurrent();
         AcquireInNextSession(acquire);
@@ -281,7 +293,7 @@ internal sealed partial class Holdings
     {
         acquire.IsResolved = true;
         open.Close(acquire);
-        // While its cancel is open the name stays taken: that cancel must not meet the next acquire.
+        // The name stays occupied while the cancel is open, so that the cancel cannot affect the next acquire.
         if (acquire.Cancel is null)
             LeaveQueues(acquire);
     }
@@ -297,7 +309,7 @@ internal sealed partial class Holdings
         }
         if (isOver)
         {
-            // Whatever the log does with it now ends with the session.
+            // Any grant that the log still makes ends with the session.
             callers.Complete(acquire, new Completion.NotAcquired());
             Resolve(acquire);
             return;

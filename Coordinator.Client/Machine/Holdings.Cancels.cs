@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Cancels of waits (rule 16): repeated until answered, and the name stays taken until then. What a cancel finds to have
-/// been granted is handed out or given back, never forgotten.
+/// Cancels waits (rule 16). A cancel is retried until it is confirmed, and the name stays occupied until then. A grant
+/// that a cancel discovers is always either returned to the caller or released.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -45,7 +45,8 @@ internal sealed partial class Holdings
     public void OnCancelAnswer(CancelOperation cancel, CommandResult result)
     {
         AcquireOperation acquire = cancel.Acquire;
-        // An upgrade that was granted and is taken back leaves the shared holding, with the upgrade's token. Nobody else held it then.
+        // Undoing a granted upgrade leaves the shared lock with the upgrade's token. No other session held the lock at
+        // that point.
         if (result is { Outcome: Outcome.Cancelled, Token: not 0 } && acquire.Upgrades is { } shared)
             shared.Grant = new Grant(result.Token, [result.Token]);
         bool hasOutcome = result.Error == ErrorCode.Ok && result.Outcome != Outcome.None;
@@ -59,8 +60,8 @@ internal sealed partial class Holdings
         bool isOver = hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting);
         if (!isOver)
         {
-            // Neither wait nor holding, yet the acquire has no answer: it has still to reach the log, and would then
-            // wait or hold for nobody. So it is sent first, and cancelled after.
+            // The log has neither a wait nor a grant, but the acquire has no response. It could still reach the log and
+            // then wait or hold without a caller. Send it first, and cancel it afterward.
             if (!acquire.IsOnWire && result.Error is ErrorCode.Ok or ErrorCode.NotWaiting)
                 open.Send(acquire);
             open.Reissue(cancel);
@@ -92,8 +93,8 @@ internal sealed partial class Holdings
         AcquireOperation acquire = cancel.Acquire;
         Session session = cancel.Session!;
         open.Close(cancel);
-        // The grant was seen, but the cancel did not find it: below feature level 9 another's release may have taken its name. An
-        // upgrade's holder gives back what it has by itself.
+        // The client saw the grant, but the cancel did not find it. Below feature level 9, another reader's release can
+        // remove its request ID. The holder of an upgraded lock releases that lock itself.
         if (acquire.Unclaimed is { } grant && !isFound && acquire.Upgrades is null)
         {
             Holding holding = new(session, acquire.Request, []) { RequestId = acquire.Slot!.RequestId };

@@ -2,12 +2,12 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>A grant is handed out once it is certain that, and until when, it is held.</summary>
+/// <summary>Returns a grant to its caller only when it is certain that the grant is held and when it ends.</summary>
 internal sealed partial class Holdings
 {
     /// <summary>
-    /// Whether a grant must not be handed out yet, since its session may be over: it is asked for again, which gives the same
-    /// answer, until that is known.
+    /// Returns whether a grant must be withheld because its session might have expired. The request is resent, with the
+    /// same result, until the state of the session is known.
     /// </summary>
     public bool IsInDoubt(CommandOperation command) =>
         command is AcquireOperation { Caller: not null } or CancelOperation { Acquire.Caller: not null }
@@ -32,7 +32,7 @@ internal sealed partial class Holdings
         }
     }
 
-    /// <summary>Hands the holding out, or gives it straight back if nobody waits for it any more.</summary>
+    /// <summary>Returns a grant to its caller, or releases it immediately if the caller has stopped waiting.</summary>
     private void Grant(AcquireOperation acquire, CommandResult result)
     {
         Holding holding = Hold(acquire, result);
@@ -92,7 +92,7 @@ internal sealed partial class Holdings
     private Holding Hold(AcquireOperation acquire, CommandResult result)
     {
         Session session = acquire.Session!;
-        // Permits that are held keep out nobody of this client.
+        // Held semaphore permits do not block other callers of this client.
         IReadOnlyList<LocalQueue> occupied = acquire.Request.IsCounted ? [] : acquire.Queues;
         Holding holding = new(session, acquire.Request, occupied) { RequestId = acquire.Slot!.RequestId, Arrival = acquire.Arrival };
         holding.Take(result);
@@ -111,13 +111,14 @@ internal sealed partial class Holdings
         return holding;
     }
 
-    /// <summary>The holding is exclusive now, with a token of its own.</summary>
+    /// <summary>Applies a granted upgrade, which makes the lock exclusive and gives it a new token.</summary>
     private void GrantUpgrade(AcquireOperation acquire, Holding holding, CommandResult result)
     {
         bool isWanted = acquire.Caller is not null;
         if (holding.Node is null)
         {
-            // Released meanwhile: that release, sent after the upgrade, ends what became of it.
+            // The lock was released in the meantime. That release was sent after the upgrade, so it also ends the
+            // upgraded lock.
             callers.Complete(acquire, new Completion.Refused(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
             Resolve(acquire);
             return;
@@ -136,27 +137,28 @@ internal sealed partial class Holdings
             BeginOperation(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }) { Id = open.NewId() });
     }
 
-    /// <summary>Whether it is known until when the holding lasts; if it can be known, it is so after this.</summary>
+    /// <summary>Sets the deadline of a new grant if possible, and returns whether the deadline is known.</summary>
     private bool IsMeasured(AcquireOperation acquire, Holding holding, CommandResult result)
     {
         Holding? joined = acquire.Joins is { } known && known.Token == holding.Token ? known : null;
         bool isEntered = joined is not null || result.Holds > 0;
-        // A session holds a lock once: granted anew, what was held before is over.
+        // A session holds a lock only once, so a new grant means that the previous grant has ended.
         if (joined is null && acquire.Joins is { Node: not null } gone)
-            Lose(gone, "The cluster has ended it.", isOverInLog: true);
+            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         TimeSpan maxHold = acquire.Request.MaxHold;
         ClientInstant sent = acquire.FirstSent!.Value;
         if (isEntered && !result.OwnEnd)
         {
-            // Below feature level 10 the maximum is that of the first entering.
+            // Below feature level 10, a reentry shares the maximum hold of the original grant.
             holding.EndsWithGrant = true;
             if (maxHold > TimeSpan.Zero)
                 _deadlines.GiveBackAfter(holding, maxHold);
             _deadlines.Set(holding, joined?.Lifetime);
-            // What this client has released since may be over, as may the whole of it: then nobody here knows its end.
+            // If the client has since released the original grant, the deadline is unknown and might already have
+            // passed.
             return joined is { Node: not null, IsEndUnknown: false };
         }
-        // An entering was granted at once.
+        // A reentry is granted without waiting, so its hold can always be measured from the time it was sent.
         if (!isEntered && _deadlines.IsLate(sent, maxHold))
         {
             if (!_deadlines.IsHalfLeft(sent, maxHold))
@@ -169,9 +171,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// After a long wait the grant's moment is not known, and after a jump of the wall clock not how much has passed. So an entry
-    /// is put into the log, which changes nothing, and then the holder's remaining time is read: of what remains after that entry,
-    /// at least that much remains after the entry was first sent.
+    /// Measures the remaining hold time of a grant. The client needs this after a long wait, when the time of the grant
+    /// is unknown, and after a jump of the wall clock. It appends a no-op entry to the log and then reads the remaining
+    /// time. At least that much time remained when the entry was first sent.
     /// </summary>
     private void Measure(Holding holding)
     {
@@ -190,7 +192,7 @@ internal sealed partial class Holdings
         // The query then shows whether the session still has the grant.
         if (holding is { Unmeasured: not null, EndsWithGrant: false } && result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
-            Lose(holding, "It was over before it was handed out.", isOverInLog: true);
+            Lose(holding, "The grant ended before it could be returned to the caller.", isOverInLog: true);
             return;
         }
         ResourceKey key = holding.Request.KeyOf(0);
@@ -217,7 +219,7 @@ internal sealed partial class Holdings
         if (remaining.Length == 0)
         {
             Lose(
-                holding, holding.Unmeasured is null ? "The cluster has ended it." : "It was over before it was handed out.",
+                holding, holding.Unmeasured is null ? "The cluster ended the grant." : "The grant ended before it could be returned to the caller.",
                 isOverInLog: true);
             return;
         }
@@ -235,7 +237,10 @@ internal sealed partial class Holdings
         Compare(holding);
     }
 
-    /// <summary>A holding that is over before it was handed out: its caller gets it as it is, lost.</summary>
+    /// <summary>
+    /// Completes the acquire of a grant that ended before it was returned. The caller receives the grant as already
+    /// lost.
+    /// </summary>
     private void EndUnmeasured(Holding holding)
     {
         if (holding.Unmeasured is not { } acquire)

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Waits that may never end, because what they wait for waits for this client. Another task of the program may let go, so
-/// they go on, and the log tells of them; who says that there is no such task is refused.
+/// Diagnoses waits that might be deadlocked on this client's own grants. Such a wait is logged and continues, because
+/// another task might release the lock. It is rejected if the caller has declared that no such task exists.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -12,7 +12,7 @@ internal sealed partial class Holdings
     {
         if (FindOwnObstacle(acquire) is { } held)
             effects.Log(new ClientEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
-        // A candidate waits for as long as another one leads, and works on meanwhile.
+        // Skip elections, because a candidate is expected to wait for the leader and continues its other work.
         else if (acquire is { Session: { IsAlive: true, Holdings.Count: > 0 }, IsResolved: false, Request.Kind: not HoldingKind.Election })
             Search(new CycleSearch(acquire));
     }
@@ -23,7 +23,9 @@ internal sealed partial class Holdings
                 .FirstOrDefault(held => held != acquire.Upgrades)
             : null;
 
-    /// <summary>It would wait for a holding of this client, in which nothing else goes on.</summary>
+    /// <summary>
+    /// Returns whether the acquire would wait for this client's own grant while no other task can release it.
+    /// </summary>
     private bool IsOwnDeadlock(AcquireOperation acquire) =>
         !acquire.Request.IsConcurrent && FindOwnObstacle(acquire) is not null
         && !_queues.IsAnybodyWaiting;

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// What becomes of a session's holdings against their holders' will. Told by the silo as a list of all that the session
-/// holds, from the first grant on and anew on each connection, so that nothing hangs on having heard every word.
+/// Handles forced releases and release requests. From the first grant on, and again on each connection, the server
+/// sends the complete list of the session's grants. A missed notification therefore does no harm.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -16,7 +16,10 @@ internal sealed partial class Holdings
         open.Add(session.Observer);
     }
 
-    /// <summary>The cluster has refused, such as for want of a place. Nobody could ask now for what is held and not used.</summary>
+    /// <summary>
+    /// Schedules a new subscription after the cluster rejected one, for example for lack of capacity. Cached locks are
+    /// released, because other clients cannot request them while the session is not observed.
+    /// </summary>
     public void ObserveLater(Session session, ErrorCode code, string message)
     {
         if (!session.IsUnobserved)
@@ -43,18 +46,18 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// With the last list. Also when a holding is new here: the list may have overtaken the grant, and whoever enters
-    /// once more finds that the release was asked for before; no other list would come.
+    /// Compares a grant with the server's latest list. New grants are also compared, because no further list might
+    /// arrive. The list can overtake the grant, and a reentry can join a grant whose release was already requested.
     /// </summary>
     private void Compare(Holding holding)
     {
-        // Lost with another one of the list, or granted after the list was made.
+        // Skip a grant that was lost together with an earlier one, or that is newer than the list.
         if (holding.Node is null || holding.Session.Told is not { } told || holding.Token > told.Index)
             return;
         SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(told.Holdings, holding, part))];
         if (found.Contains(null))
-            Lose(holding, "The cluster has ended it.", isOverInLog: found.Length == 1);
-        // Who has not been handed it yet could not hear of it: he is told then.
+            Lose(holding, "The cluster ended the grant.", isOverInLog: found.Length == 1);
+        // A caller that has not received the grant yet is notified when it does.
         else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)
             AskForRelease(holding, asked.ReleaseReason);
     }
@@ -66,9 +69,9 @@ internal sealed partial class Holdings
             GiveBack(holding);
             return;
         }
-        // Of a lock that may be kept the cluster asks for it by itself.
+        // The cluster automatically requests the release of a cacheable lock, without giving a reason.
         if (reason.Length == 0 && holding.IsKept)
-            reason = "Somebody else wants it.";
+            reason = "Another client requested the lock.";
         holding.IsReleaseRequested = true;
         effects.Add(new ClientEffect.ReleaseRequested(holding, reason));
         effects.Log(new ClientEvent.ReleaseRequested(holding.Name, holding.Token, reason));
@@ -77,15 +80,16 @@ internal sealed partial class Holdings
     private static SessionHolding? Find(ILookup<ResourceKey, SessionHolding> held, Holding holding, int part)
     {
         ResourceKey key = holding.Request.KeyOf(part);
-        // While it is upgraded, the list may be from before or after: the session has but one holding of a lock.
+        // During an upgrade, the list can contain either token. Any entry matches, because a session holds a lock only
+        // once.
         bool isUpgrading = holding.Queues.Count == 1 && holding.Queues[0].IsUpgrading;
         IEnumerable<SessionHolding> alike = held[key].Where(one => isUpgrading || one.Token == holding.Token);
         return holding.Request.IsCounted ? FindPermits([.. alike], holding, key) : alike.FirstOrDefault();
     }
 
     /// <summary>
-    /// Two that one entry granted have one token, and below feature level 9 the release of one may have ended the other: then what
-    /// is left is this one's.
+    /// Finds the list entry for a semaphore grant. Grants from the same log entry share a token, and below feature
+    /// level 9 releasing one can remove the other. The remaining entry then belongs to this grant.
     /// </summary>
     private static SessionHolding? FindPermits(SessionHolding[] alike, Holding holding, ResourceKey key)
     {

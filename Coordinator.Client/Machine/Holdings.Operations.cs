@@ -2,12 +2,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>What only its holder does to a holding, and how one is lost while its session lives on.</summary>
+/// <summary>
+/// Handles the operations that only a holder can perform, and the loss of a grant whose session is still alive.
+/// </summary>
 internal sealed partial class Holdings
 {
-    private const string MaximumPassed = "Its maximum hold has passed.";
+    private const string MaximumPassed = "The maximum hold time has elapsed.";
 
-    /// <summary>Something that only a holder does to its holding, in its session.</summary>
+    /// <summary>Starts a holder's operation on its grant, in the grant's session.</summary>
     public void BeginOperation(HoldingOperation operation)
     {
         if (operation.Holding.Node is null)
@@ -35,7 +37,7 @@ internal sealed partial class Holdings
         holding.Downgrade = downgrade;
         // Readers can be granted before the response arrives, and the caller may stop waiting for it.
         holding.IsShared = true;
-        // The cluster does not ask for a shared lock back, so it must be released like any other.
+        // The cluster never requests the release of a shared lock, so the lock can no longer be cached.
         holding.IsKept = false;
         open.Add(downgrade, holding.Session);
     }
@@ -54,7 +56,7 @@ internal sealed partial class Holdings
     {
         Holding holding = operation.Holding;
         callers.Complete(operation, new Completion.Answered(answer));
-        // The handle is already shared, so the lock has to follow.
+        // The handle is already shared, so the downgrade is retried until the cluster applies it.
         if (operation.IsDowngrade && holding.Node is not null && !ErrorRules.MeansNotHeld(answer.Result.Error))
         {
             open.Reissue(operation);
@@ -66,7 +68,7 @@ internal sealed partial class Holdings
         if (holding.Node is null)
             return;
         if (answer.Result.Error == ErrorCode.LockNotHeld)
-            Lose(holding, "The cluster has ended it.", isOverInLog: true);
+            Lose(holding, "The cluster ended the grant.", isOverInLog: true);
         if (answer.Result.Error != ErrorCode.Ok)
             return;
         switch (operation.Kind)
@@ -74,19 +76,22 @@ internal sealed partial class Holdings
             case Command.OperationOneofCase.DowngradeLock:
                 Serve(holding.Queues);
                 break;
-            // As it was wanted: nothing for the log.
+            // The caller requested this loss, so it is not logged.
             case Command.OperationOneofCase.HandOver:
-                effects.Add(new ClientEffect.HoldingLost(holding, "It was handed over."));
+                effects.Add(new ClientEffect.HoldingLost(holding, "The leadership was handed over."));
                 Drop(holding);
                 break;
         }
     }
 
-    /// <summary>Who stops waiting for a hand-over may lead no longer: so it resigns.</summary>
+    /// <summary>
+    /// Resigns the leadership when the caller stops waiting for a handover, because the handover might have been
+    /// applied.
+    /// </summary>
     public void GiveUpHandOver(Operation operation)
     {
         if (operation is HoldingOperation { Sends: > 0, Kind: Command.OperationOneofCase.HandOver, Holding: { Node: not null } holding })
-            Lose(holding, "It may have been handed over.", isOverInLog: false);
+            Lose(holding, "The leadership may have been handed over.", isOverInLog: false);
     }
 
     public void LoseOverdue()
@@ -110,7 +115,9 @@ internal sealed partial class Holdings
         }
     }
 
-    /// <summary>The holding is over for its holder; the cluster is told, unless it has said so itself.</summary>
+    /// <summary>
+    /// Notifies the holder that its grant is lost, and releases the grant unless the cluster has already ended it.
+    /// </summary>
     public void Lose(Holding holding, string reason, bool isOverInLog)
     {
         effects.Add(new ClientEffect.HoldingLost(holding, reason));

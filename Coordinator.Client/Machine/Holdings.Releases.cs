@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A holding is given back, or kept: whoever of this client wants it next has it at once, with the same token. Invariant: once the cluster has
-/// asked for a kept one, it is given back as soon as it is unused.
+/// Releases or caches grants. The next caller in this client gets a cached lock immediately, with the same token.
+/// Invariant: after the cluster requests a cached lock, the lock is released as soon as it is unused.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -13,7 +13,7 @@ internal sealed partial class Holdings
         Holding holding = release.Holding;
         if (holding.Node is null)
         {
-            // What the client gave back by itself is waited for by whoever gives it back now.
+            // If the client has already started its own release, the caller waits for that release.
             if (holding.Releasing.Count > 0)
                 PassCaller(release, holding.Releasing[0]);
             callers.Complete(release, new Completion.Released());
@@ -27,11 +27,11 @@ internal sealed partial class Holdings
             holding.Releasing.Add(new ReleaseOperation(holding, part) { Id = open.NewId() });
         foreach (ReleaseOperation part in holding.Releasing.ToArray())
             open.Add(part, holding.Session);
-        // Sent before the next in the queue: the log has both in this order.
+        // Drop the grant after sending the release, so that the log sees the release before the next queued acquire.
         Drop(holding);
     }
 
-    /// <summary>One part is released; the caller is told after the last one.</summary>
+    /// <summary>Completes the release of one resource. The caller is completed after the last resource.</summary>
     public void EndRelease(ReleaseOperation release)
     {
         open.Close(release);
@@ -42,7 +42,9 @@ internal sealed partial class Holdings
         callers.Complete(release, new Completion.Released());
     }
 
-    /// <summary>Who waits for the one waits for the other, as long as before; unless somebody does already.</summary>
+    /// <summary>
+    /// Moves the caller and its deadline from one release to another, unless the other release already has a caller.
+    /// </summary>
     private void PassCaller(ReleaseOperation from, ReleaseOperation to)
     {
         if (from.Caller is null || to.Caller is not null)
@@ -52,10 +54,10 @@ internal sealed partial class Holdings
         open.Arm(to);
     }
 
-    /// <summary>Nobody wants it any more.</summary>
+    /// <summary>Releases a grant that has no caller.</summary>
     private void GiveBack(Holding holding) => BeginRelease(new ReleaseOperation(holding) { Id = open.NewId() });
 
-    /// <summary>The client no longer counts on the holding.</summary>
+    /// <summary>Removes a grant from the client's state and serves the waiters behind it.</summary>
     public void Drop(Holding holding)
     {
         holding.Session.Holdings.Remove(holding.Node!);
@@ -75,7 +77,8 @@ internal sealed partial class Holdings
         Serve(holding.Queues);
     }
 
-    /// <returns>Whether that was all: the cluster is not told.</returns>
+    /// <summary>Tries to cache a lock instead of releasing it.</summary>
+    /// <returns><see langword="true"/> if the lock was cached, in which case nothing is sent to the cluster.</returns>
     private bool Keep(ReleaseOperation release)
     {
         Holding holding = release.Holding;
@@ -85,7 +88,7 @@ internal sealed partial class Holdings
             return false;
         }
         _unused.Add(holding);
-        // Its next handle has a life of its own.
+        // The next handle gets its own monitor.
         holding.Monitor = null;
         callers.Complete(release, new Completion.Released());
         if (_unused.Surplus is { } surplus)
@@ -94,7 +97,9 @@ internal sealed partial class Holdings
         return true;
     }
 
-    /// <summary>Hands out what is kept for such a request; what is kept and does not serve it is given back.</summary>
+    /// <summary>
+    /// Serves an acquire from a matching cached lock. A cached lock that does not match the request is released.
+    /// </summary>
     private bool TakeKept(AcquireOperation acquire)
     {
         if (FindKept(acquire) is { } kept)
@@ -104,7 +109,7 @@ internal sealed partial class Holdings
             callers.Complete(acquire, new Completion.Acquired(kept));
             return true;
         }
-        // Nobody else may go before this one meanwhile.
+        // Occupy the queues first, so that the releases do not let another waiter pass this acquire.
         foreach (LocalQueue queue in acquire.Queues)
             queue.Acquires.Add(acquire);
         foreach (LocalQueue queue in acquire.Queues)
@@ -115,16 +120,19 @@ internal sealed partial class Holdings
         return false;
     }
 
-    /// <summary>Of a session in doubt it may be somebody else's by now: the cluster is asked.</summary>
+    /// <summary>
+    /// Finds a cached lock that satisfies the acquire. If its session is in doubt, another client might hold the lock,
+    /// so the cache is bypassed.
+    /// </summary>
     private Holding? FindKept(AcquireOperation acquire) =>
         acquire.Queues is [{ Holdings: [{ Unused: not null } kept] }] && kept.Request.CanServe(acquire.Request) && !IsInDoubt(kept.Session)
             ? kept
             : null;
 
     /// <summary>
-    /// What nobody uses here may be what a quota, or the session, has no room for: it is given back, and for a while fewer are kept.
+    /// Releases unused cached locks when an acquire hits a quota or session limit, and temporarily caches fewer locks.
     /// </summary>
-    /// <returns>Whether there was any since the acquire was sent: then it is worth another try.</returns>
+    /// <returns>Whether capacity was freed after the acquire was sent, so that a retry can succeed.</returns>
     private bool MakeRoomFor(AcquireOperation acquire, CommandResult result)
     {
         if ((result.Quota is not { Kind: QuotaKind.Holdings } && result.Error != ErrorCode.TooManyHoldings) || acquire is not { Caller: not null, Cancel: null })
@@ -134,14 +142,14 @@ internal sealed partial class Holdings
         return acquire.LastSent.Monotonic <= _unused.RoomMadeAt;
     }
 
-    /// <summary>Of a session that is to end when it has nothing left.</summary>
+    /// <summary>Releases the unused cached locks of a session, so that it can end when it holds nothing.</summary>
     private void GiveBackKept(Session session)
     {
         foreach (Holding holding in session.Holdings.Where(holding => holding.Unused is not null).ToArray())
             GiveBack(holding);
     }
 
-    /// <summary>Another session takes over from the present one.</summary>
+    /// <summary>Starts draining the current session, so that a new session takes over.</summary>
     public void DrainCurrent()
     {
         Session full = sessions.Current!;

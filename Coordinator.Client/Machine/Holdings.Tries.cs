@@ -45,7 +45,7 @@ internal sealed partial class Holdings
         && (acquire.QuorumCheck > _passedCheck || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
 
     private Completion FailureOfTry(AcquireOperation acquire) => link.IsClusterAway && !acquire.Queues.Any(queue => queue.IsInUse)
-        ? new Completion.TimedOut($"The cluster can't be reached. {link.Trouble}", link.Refusal)
+        ? new Completion.TimedOut($"The cluster is unreachable. {link.Trouble}", link.Refusal)
         : new Completion.NotAcquired();
 
     private void ServeTries(LocalQueue queue)
@@ -93,7 +93,7 @@ internal sealed partial class Holdings
 
     /// <summary>
     /// Returns whether the server rejected a try only because the session was making another try, which waited for a
-    /// kept lock. The rejected try can share the result of that try.
+    /// cached lock. The rejected try can share the result of that try.
     /// </summary>
     private bool MetAnotherTry(AcquireOperation acquire, CommandResult result) =>
         result is { Error: ErrorCode.LockAlreadyHeld, Token: 0 } && acquire is { IsTrying: true, Upgrades: null, Queues: [var queue] }

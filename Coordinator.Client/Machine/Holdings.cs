@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// All that the client's sessions hold and wait for, from a caller's acquire to the release's answer. Invariant: a wait ends only with the log's
-/// word, or with its session (rule 16).
+/// Manages all grants and waits of the client's sessions, from the acquire to the confirmed release. Invariant: a wait
+/// ends only with a result from the log or with the end of its session (rule 16).
 /// </summary>
 internal sealed partial class Holdings(
     MachineOptions options, MachineClock clock, EffectList effects, Link link, SessionList sessions, Callers callers, OpenOperations open,
@@ -14,14 +14,16 @@ internal sealed partial class Holdings(
     private readonly HoldDeadlines _deadlines = new(options, clock);
     private readonly UnusedHoldings _unused = new(clock);
 
-    /// <summary>Behind others of this client, and so not sent yet.</summary>
+    /// <summary>The acquires that wait behind other callers of this client and have not been sent yet.</summary>
     public IEnumerable<AcquireOperation> WaitingHere => _queues.Waiting;
 
     public TimeSpan NextDue => _deadlines.NextDue;
 
     public void SetTimersAnew() => _deadlines.SetTimersAnew();
 
-    /// <summary>The log's word on a command, which is none of "later" or "elsewhere".</summary>
+    /// <summary>
+    /// Handles the final response to a command. Transient errors and redirects have already been handled.
+    /// </summary>
     public void OnAnswer(CommandOperation command, CommandAnswer answer, CommandResult result)
     {
         switch (command)
@@ -32,7 +34,7 @@ internal sealed partial class Holdings(
             case CancelOperation cancel:
                 OnCancelAnswer(cancel, result);
                 break;
-            // A holding that can't be released would stay for as long as the session lives: never given up.
+            // Retry a rejected release indefinitely. Otherwise the grant would be held until the session ends.
             case ReleaseOperation when !ErrorRules.MeansNotHeld(result.Error):
                 effects.Log(new ClientEvent.ReleaseRefused(result.Error, answer.Message));
                 open.Reissue(command);
@@ -49,7 +51,7 @@ internal sealed partial class Holdings(
         }
     }
 
-    /// <summary>What was asked here, and by no caller, is answered.</summary>
+    /// <summary>Handles the response to an internal query, which has no caller.</summary>
     public void OnAnswer(QueryOperation query, QueryAnswer answer)
     {
         if (query.Measures is { } mark)
@@ -62,11 +64,11 @@ internal sealed partial class Holdings(
             OnLooked(queue, answer.Locks.Any(info => info.Waiters.Count > 0));
     }
 
-    /// <inheritdoc cref="OnAnswer(QueryOperation, QueryAnswer)"/>
+    /// <summary>Handles the rejection of an internal query, which has no caller.</summary>
     public void OnRefused(QueryOperation query)
     {
         if (query.Measures?.Holding is { Node: not null } unmeasured)
-            Lose(unmeasured, "What is left of its maximum hold could not be read.", isOverInLog: false);
+            Lose(unmeasured, "The remaining hold time could not be read from the cluster.", isOverInLog: false);
         if (query.LooksAt is { } queue)
             OnLooked(queue, isAwaited: false);
         if (query == _quorumCheck)

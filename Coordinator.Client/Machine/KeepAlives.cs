@@ -3,16 +3,19 @@ using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Keep-alives, each with the moment of its sending: the deadline counts from there (rule 13).</summary>
+/// <summary>
+/// Sends keep-alives and records when each was sent, because the session's deadline is measured from that time (rule
+/// 13).
+/// </summary>
 internal sealed class KeepAlives(
     MachineOptions options, MachineClock clock, EffectList effects, Link link, QuorumWatch quorum, SessionList sessions, OpenOperations open)
 {
-    // Sent on the present link and not answered.
+    // The keep-alives that were sent on the current link and have no response yet.
     private readonly Dictionary<long, (Session Session, ClientInstant Sent)> _asked = [];
 
     /// <summary>
-    /// When the next keep-alive goes out: a third of the life after the last answered one was sent, then again and
-    /// again until one is answered.
+    /// Returns the time until the next keep-alive. It is due a third of the lifetime after the last confirmed
+    /// keep-alive was sent, and it is repeated until one is confirmed.
     /// </summary>
     public static TimeSpan DueIn(Session session, ClientInstant now)
     {
@@ -37,7 +40,9 @@ internal sealed class KeepAlives(
         }
     }
 
-    /// <summary>Over a new link: whatever was sent over the last one may be lost.</summary>
+    /// <summary>
+    /// Sends a keep-alive for every session on a new link, because those on the previous link might be lost.
+    /// </summary>
     public void SendAll()
     {
         foreach (Session session in sessions)
@@ -49,7 +54,11 @@ internal sealed class KeepAlives(
 
     public void OnLinkGone() => _asked.Clear();
 
-    /// <returns>The session that the answer is about, and from when on it lives by it; null: nobody has asked, or it is over.</returns>
+    /// <summary>Removes the pending keep-alive that a response belongs to.</summary>
+    /// <returns>
+    /// The session and the time at which the keep-alive was sent, or <see langword="null"/> if the ID is unknown or the
+    /// session has ended.
+    /// </returns>
     public (Session Session, ClientInstant Sent)? TakeAsked(long correlationId)
     {
         if (!_asked.Remove(correlationId, out (Session Session, ClientInstant Sent) asked))
@@ -58,7 +67,8 @@ internal sealed class KeepAlives(
         return asked.Session.IsAlive ? asked : null;
     }
 
-    /// <param name="ttlMicroseconds">As the cluster has it; 0: it has not said.</param>
+    /// <summary>Extends a session's lifetime after a confirmed keep-alive.</summary>
+    /// <param name="ttlMicroseconds">The TTL that the cluster reported, or 0 if it reported none.</param>
     public void Extend(Session session, ClientInstant sent, long ttlMicroseconds)
     {
         if (sent.Monotonic <= session.Lifetime!.Start.Monotonic)
@@ -72,7 +82,8 @@ internal sealed class KeepAlives(
     private void Send(Session session)
     {
         long id = open.NewId();
-        // Each has an id of its own: an answer must name the very sending from which the new deadline counts.
+        // Each keep-alive has its own ID, so that the response identifies the exact send time from which the new
+        // deadline is measured.
         _asked.Add(id, (session, clock.Now));
         session.KeepAliveSentAt = clock.Monotonic;
         link.Expect();

@@ -3,32 +3,40 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// What silos have said of their cluster. At the same address there may be another one later: one restored from a backup, or an empty one
-/// whose folder was mistyped. Invariant: no position of the one is taken for the other's.
+/// The facts that servers have reported about their cluster. The same address can later serve a different cluster, for
+/// example one that was restored from a backup or started with a mistyped data directory. Invariant: a log position of
+/// one cluster is never used for another.
 /// </summary>
 internal sealed class KnownCluster(int groups)
 {
-    /// <summary>Empty: no silo has said.</summary>
+    /// <summary>The cluster ID, or an empty string if no server has reported it.</summary>
     public string Id { get; private set; } = "";
 
-    /// <summary>How many the cluster has; 0 until a silo has said so. Names are divided among them, so it never changes.</summary>
+    /// <summary>
+    /// The number of groups, or 0 until a server has reported it. It never changes, because it determines the group of
+    /// each name.
+    /// </summary>
     public int Groups { get; private set; } = groups;
 
-    /// <summary>The highest log index in any answer: what was seen once is never unseen (rule 23).</summary>
+    /// <summary>
+    /// The highest log index in any response. The client never reads a state that is older than this index (rule 23).
+    /// </summary>
     public long SeenIndex { get; private set; }
 
     public void Saw(Position? position) => SeenIndex = Math.Max(SeenIndex, position?.Index ?? 0);
 
-    /// <returns>Why the silo belongs to another cluster than this client's; null: it doesn't.</returns>
+    /// <summary>Checks whether a server's group count is valid and matches this client's cluster.</summary>
+    /// <returns>A description of the mismatch, or <see langword="null"/> if there is none.</returns>
     public string? FindProblem(Welcome welcome) =>
-        welcome.Groups is < 1 or > Limits.GroupsMax ? $"Its cluster has {welcome.Groups} groups, which can't be."
+        welcome.Groups is < 1 or > Limits.GroupsMax ? $"The server reported an invalid group count of {welcome.Groups}."
         : Groups != 0 && welcome.Groups != Groups
-            ? $"Its cluster has {welcome.Groups} groups, that of this client has {Groups}: it is another one."
+            ? $"The server belongs to a different cluster, which has {welcome.Groups} groups instead of {Groups}."
         : null;
 
     public bool IsAnother(string id) => id.Length > 0 && Id.Length > 0 && id != Id;
 
-    /// <returns>The former cluster's id, if this is another one; otherwise null.</returns>
+    /// <summary>Records the cluster ID that a server reported.</summary>
+    /// <returns>The previous ID if the cluster has changed, or <see langword="null"/> otherwise.</returns>
     public string? LearnId(string id)
     {
         if (id.Length == 0 || id == Id)
@@ -37,12 +45,13 @@ internal sealed class KnownCluster(int groups)
         Id = id;
         if (former.Length == 0)
             return null;
-        // Otherwise a cluster that began earlier would be taken for one that went back in time, for as long as this client lives.
+        // Otherwise a cluster with lower log indexes would appear rolled back for the rest of this client's lifetime.
         SeenIndex = 0;
         return former;
     }
 
-    /// <returns>Whether it was not known.</returns>
+    /// <summary>Records the number of groups.</summary>
+    /// <returns>Whether the number was previously unknown.</returns>
     public bool LearnGroups(int groups)
     {
         if (Groups != 0)

@@ -4,16 +4,22 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Moves a busy client to the silo whose peer leads: any silo serves everything, but each of the others hands commands on to
-/// that one. The new connection is opened beside the old one, which goes on until then. Invariant: what the leader's silo does,
-/// or doesn't, costs no request and no session.
+/// Moves a busy client to the leader's server, because every other server must forward commands there. The new
+/// connection is opened while the old one stays in use. Invariant: no failure of the leader's server during a move
+/// loses a request or a session.
 /// </summary>
 internal sealed class LeaderMove(MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link)
 {
-    /// <summary>More commands than reads that were handed on within <see cref="Window"/>: fewer are not worth a connection.</summary>
+    /// <summary>
+    /// The minimum excess of forwarded commands over locally served requests within <see cref="Window"/> that justifies
+    /// a move.
+    /// </summary>
     public const int HandedOnMin = 100;
 
-    /// <summary>At least; each client takes up to half as long besides, so that they don't all come at once after a change of leader.</summary>
+    /// <summary>
+    /// The minimum measurement window. Each client adds up to 50% of jitter, so that clients do not all move at once
+    /// after a leader change.
+    /// </summary>
     public static readonly TimeSpan Window = TimeSpan.FromSeconds(10);
 
     private readonly ExponentialBackoff _retryBackoff = new(TimeSpan.FromMinutes(1), TimeSpan.FromHours(1));
@@ -25,7 +31,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     private int _handedOn;
     private TimeSpan _windowEnd;
 
-    // The connection that is being opened.
+    // The number of the connection that is being opened.
     private int? _number;
     private TimeSpan _giveUpAt = TimeSpan.MaxValue;
     private TimeSpan _notBefore = TimeSpan.MinValue;
@@ -37,8 +43,9 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
 
     public bool IsOpening(int number) => _number == number;
 
-    /// <param name="leaderHint">Where the leader's silo is, if it is another one than that which has answered.</param>
-    /// <returns>Whether it is time to move.</returns>
+    /// <summary>Counts a served request.</summary>
+    /// <param name="leaderHint">The address of the leader's server, if a different server responded.</param>
+    /// <returns>Whether the client should move now.</returns>
     public bool OnAnswer(string leaderHint)
     {
         if (!options.FollowsLeader || _number is not null)
@@ -74,7 +81,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         _giveUpAt = Earlier(_giveUpAt, clock.Monotonic + DrainTimeout);
     }
 
-    /// <summary>The connection is there, and the link goes on over it.</summary>
+    /// <summary>Switches the link to the new connection.</summary>
     public void Finish()
     {
         (int number, _number) = (_number!.Value, null);
@@ -84,21 +91,23 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         link.MoveTo(number, _leader);
     }
 
-    /// <summary>The silo at the link's end is one of the cluster.</summary>
+    /// <summary>
+    /// Resets the delay between moves after the leader's server has been accepted as a member of the cluster.
+    /// </summary>
     public void OnWelcome()
     {
         if (link.Endpoint == _leader)
             _retryBackoff.Reset();
     }
 
-    /// <summary>It can't be reached from here, or not in time.</summary>
+    /// <summary>Abandons the move because the leader's server could not be reached in time.</summary>
     public void Fail(string reason)
     {
         effects.Log(new ClientEvent.NotMoved(_leader, reason));
         Decline();
     }
 
-    /// <summary>It is there, but something has begun meanwhile that would suffer.</summary>
+    /// <summary>Abandons the move because it would disrupt an operation that started in the meantime.</summary>
     public void Decline()
     {
         Rest();
@@ -112,10 +121,10 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         if (IsConnected)
             Decline();
         else
-            Fail($"It was silent for {options.SilenceMax}.");
+            Fail($"The server did not respond within {options.SilenceMax}.");
     }
 
-    /// <summary>The link that it was to take over from is gone, or not needed any more.</summary>
+    /// <summary>Cancels the move because the current link has closed or is no longer needed.</summary>
     public void Cancel()
     {
         if (_number is { } number)
@@ -125,6 +134,6 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         _giveUpAt = TimeSpan.MaxValue;
     }
 
-    /// <summary>The longer, the more often it was in vain.</summary>
+    /// <summary>Delays the next move. The delay doubles with each unsuccessful attempt.</summary>
     private void Rest() => _notBefore = clock.Monotonic + _retryBackoff.NextDelay();
 }

@@ -1,22 +1,22 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A lease that was granted to this client. Invariant: once over, never valid again; its life counts from the sending
-/// of the request that was answered last, as a session's does (rule 13).
+/// A lease that was granted to this client. Invariant: an ended lease never becomes valid again. Like a session's, its
+/// lifetime is measured from when the last confirmed request was sent (rule 13).
 /// </summary>
 internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) : ITimed
 {
     public string Name { get; } = name;
 
-    /// <summary>Its fencing token.</summary>
+    /// <summary>The lease ID, which is also its fencing token.</summary>
     public long Id { get; } = id;
 
     public TimeSpan Ttl { get; } = ttl;
 
-    /// <summary>The machine renews it by itself.</summary>
+    /// <summary>Whether the machine renews the lease automatically.</summary>
     public bool IsRenewed { get; } = isRenewed;
 
-    /// <summary>If it expires, nobody gets the name for a while.</summary>
+    /// <summary>Whether the lease has a lock delay, which blocks the name for a time after the lease expires.</summary>
     public bool HasDelay { get; init; }
 
     public required SessionLifetime Lifetime { get; set; }
@@ -27,19 +27,22 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
 
     int ITimed.HeapIndex { get; set; } = -1;
 
-    /// <summary>The machine's own renewal that has no answer yet: it repeats itself.</summary>
+    /// <summary>The automatic renewal that has no response yet. It is retried until it gets one.</summary>
     public RenewLeaseOperation? Renewal { get; set; }
 
-    /// <summary>It is renewed as soon as there is a link.</summary>
+    /// <summary>Whether the lease must be renewed as soon as a link is available.</summary>
     public bool IsRenewalDue { get; set; }
 
-    /// <summary>What watches this lease's deadline: the client's threads know its type.</summary>
+    /// <summary>
+    /// The monitor of this lease's deadline. It is opaque to the machine, and only the client's threads know its type.
+    /// </summary>
     public object? Monitor { get; set; }
 
     public TimeSpan RenewalSentAt { get; set; } = TimeSpan.MinValue;
 
     /// <summary>
-    /// One that its holder renews is renewed for him once after a jump of the wall clock: nothing else tells whether it lives.
+    /// Returns the time until the next renewal. Even a manually renewed lease is renewed once after a jump of the wall
+    /// clock, because only a renewal shows whether it is still valid.
     /// </summary>
     public TimeSpan RenewalDueIn(ClientInstant now) =>
         RenewalSentAt < Lifetime.JumpSeenAt ? TimeSpan.Zero

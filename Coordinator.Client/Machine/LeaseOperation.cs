@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A request about a lease, which is outside any session. Safe to repeat, unlike others without a session (rule 15): an
-/// acquire has a nonce of its own, a renewal and a release name the lease.
+/// A lease request, which has no session. Unlike other requests without a session, it is safe to retry (rule 15),
+/// because an acquire has a nonce and a renewal or release identifies the lease.
 /// </summary>
 internal abstract class LeaseOperation : Operation
 {
@@ -19,7 +19,7 @@ internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed
 
     public TimeSpan Ttl => TimeSpan.FromMicroseconds(acquire.TtlUs);
 
-    /// <summary>The machine is to renew the lease by itself.</summary>
+    /// <summary>Whether the machine renews the lease automatically.</summary>
     public bool IsRenewed => isRenewed;
 
     public bool HasDelay => acquire.LockDelayUs > 0;
@@ -27,7 +27,7 @@ internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed
     public override Command MakeCommand() => new() { AcquireLease = acquire };
 }
 
-/// <summary>Of <paramref name="lease"/>, or of one that only its caller knows.</summary>
+/// <summary>Renews <paramref name="lease"/>, or a lease that the caller identifies only by its name and ID.</summary>
 internal sealed class RenewLeaseOperation(string name, long leaseId, Lease? lease) : LeaseOperation
 {
     public Lease? Lease => lease;
@@ -37,7 +37,7 @@ internal sealed class RenewLeaseOperation(string name, long leaseId, Lease? leas
     public override Command MakeCommand() => new() { RenewLease = new RenewLease { Name = name, LeaseId = leaseId } };
 }
 
-/// <inheritdoc cref="RenewLeaseOperation"/>
+/// <summary>Releases <paramref name="lease"/>, or a lease that the caller identifies only by its name and ID.</summary>
 internal sealed class ReleaseLeaseOperation(string name, long leaseId, Lease? lease) : LeaseOperation
 {
     public Lease? Lease => lease;

@@ -3,17 +3,20 @@ using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Leases: granted at once or not at all, renewed by the machine, lost at their own deadline (rule 13).</summary>
+/// <summary>
+/// Manages leases, which are granted immediately or not at all, renewed by the machine, and lost at their own deadlines
+/// (rule 13).
+/// </summary>
 internal sealed class Leases(MachineOptions options, MachineClock clock, EffectList effects, Callers callers, OpenOperations open)
 {
     private readonly TimerHeap<Lease> _timers = new();
 
-    // Those whose renewal is due, until there is a link.
+    // The leases whose renewal is due and is waiting for a link.
     private readonly List<Lease> _toRenew = [];
 
     public bool IsAny => _timers.Count > 0;
 
-    // Without a session nobody else looks at the wall clock.
+    // Include the wall clock check, because nothing else schedules it when there is no session.
     public TimeSpan NextDue => IsAny ? Earlier(_timers.NextDue, clock.WallLookDue) : TimeSpan.MaxValue;
 
     public void Begin(LeaseOperation operation)
@@ -37,10 +40,12 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         open.Add(operation);
     }
 
-    /// <summary>The cluster's word on it, which is none of "later" or "elsewhere".</summary>
+    /// <summary>
+    /// Handles the final response to a lease request. Transient errors and redirects have already been handled.
+    /// </summary>
     public void OnAnswer(LeaseOperation operation, CommandAnswer answer, CommandResult result)
     {
-        // What may be over is not handed out. Asked for again it is the same lease, renewed.
+        // Do not return a lease that might have expired. Resending the request renews the same lease.
         if (operation is AcquireLeaseOperation { Caller: not null } late && result.Outcome == Outcome.Granted
             && clock.Now.Since(late.LastSent) >= options.Validity(late.Ttl))
         {
@@ -78,7 +83,8 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         Lease lease = new(acquire.Name, result.Token, acquire.Ttl, acquire.IsRenewed)
         {
             HasDelay = acquire.HasDelay,
-            // A repeat with the same nonce has renewed it: what came in on this link answers the last sending.
+            // A resend with the same nonce renews the lease, and a response on this link always belongs to the latest
+            // send.
             Lifetime = options.LifetimeFrom(acquire.LastSent, options.Validity(acquire.Ttl)),
         };
         SetTimer(lease);
@@ -94,7 +100,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
             lease.Renewal = null;
         if (result.Error != ErrorCode.Ok)
         {
-            Lose(lease, $"Its renewal was refused: {result.Error}.");
+            Lose(lease, $"The cluster rejected the renewal: {result.Error}.");
             return;
         }
         lease.Lifetime = lease.Lifetime.RenewedAt(renew.LastSent, options.Validity(lease.Ttl));
@@ -122,7 +128,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         _toRenew.Clear();
     }
 
-    /// <summary>The wall clock may have gone another way than the monotonic one.</summary>
+    /// <summary>Recomputes all timers, because the wall clock might have diverged from the monotonic clock.</summary>
     public void SetTimersAnew()
     {
         foreach (Lease lease in _timers.ToArray())
@@ -143,7 +149,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         {
             if (lease.Lifetime.IsOver(clock.Now))
             {
-                GiveUp(lease, lease.Lifetime.WhyOver(clock.Now, "No renewal was answered before its deadline."));
+                GiveUp(lease, lease.Lifetime.WhyOver(clock.Now, "No renewal was confirmed before the lease's deadline."));
                 continue;
             }
             lease.IsRenewalDue = true;
@@ -152,7 +158,10 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         }
     }
 
-    /// <summary>As a session that is given up. What others may renew, or is to keep everybody out for a while, expires.</summary>
+    /// <summary>
+    /// Marks a lease as lost and releases it in the cluster. A lease that another process might renew, or that has a
+    /// lock delay, is left to expire instead.
+    /// </summary>
     public void GiveUp(Lease lease, string reason)
     {
         Lose(lease, reason);
@@ -178,7 +187,10 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
             open.Close(renewal);
     }
 
-    /// <summary>The client stops: holders hear of it first, then the cluster. What others may renew lives on.</summary>
+    /// <summary>
+    /// Ends all leases at shutdown, notifying the holders before the cluster. A lease that the client does not renew is
+    /// not released.
+    /// </summary>
     public void Stop()
     {
         foreach (Lease lease in _timers.ToArray())

@@ -4,12 +4,13 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The one connection to a silo: which endpoint is next, and whether the silo still lives. Invariant: its number grows with each attempt;
-/// at most one is not idle or stopped. (<see cref="LeaderMove"/> may be opening the next one beside it.)
+/// The state of the client's connection to a server. It selects the next endpoint and detects an unresponsive server.
+/// Invariant: the link number increases with each attempt, and at most one link is active. <see cref="LeaderMove"/> can
+/// be opening the next connection at the same time.
 /// </summary>
 internal sealed class Link(MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, SessionList sessions)
 {
-    // Refusals by one silo before another is tried: an election is usually over by then.
+    // The number of rejections by one server before another is tried. An election has usually finished by then.
     private const int RefusalsMax = 4;
 
     private Phase _phase = Phase.Idle;
@@ -18,38 +19,38 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     private int _nextEndpoint;
     private TimeSpan _notBefore = TimeSpan.MinValue;
 
-    // An address that a silo named as the leader's: tried once, before the others.
+    // The leader address that a server reported. It is tried once, before the configured endpoints.
     private string? _hint;
 
-    // Links in a row over which nothing was achieved.
+    // The number of consecutive links without a successful response.
     private int _failures;
 
-    // Refusals in a row on this link that were the silo's own trouble.
+    // The number of consecutive server-specific rejections on this link.
     private int _refusals;
 
     private string _trouble = "";
 
-    // What a silo has refused last, when, and how many links had failed by then.
+    // The latest rejection, its time, and the number of failed links at that time.
     private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _refusal;
 
-    // Answers that should come soon.
+    // The number of outstanding responses that are expected promptly.
     private int _expected;
 
-    // When the silo was last heard, or first owed an answer.
+    // The time at which data last arrived, or at which a response first became outstanding.
     private TimeSpan _silentSince;
 
-    // When the last whole frame came, and the last part of one.
+    // The arrival times of the last complete frame and the last partial frame.
     private TimeSpan _frameAt;
     private TimeSpan _partAt;
 
     private enum Phase
     {
-        /// <summary>Not connected; the next attempt is due at <see cref="_notBefore"/>.</summary>
+        /// <summary>Not connected. The next attempt is due at <see cref="_notBefore"/>.</summary>
         Idle,
 
         Connecting,
 
-        /// <summary>Connected; the silo's Welcome is awaited.</summary>
+        /// <summary>Connected and waiting for the server's Welcome frame.</summary>
         Greeting,
         Ready,
         Stopped,
@@ -57,23 +58,31 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public string Endpoint { get; private set; } = "";
 
-    /// <summary>A silo has named that address, and not this client's user: from here it may be another cluster's.</summary>
+    /// <summary>
+    /// Whether the address came from a server's hint instead of the options. From this client's network, it might lead
+    /// to another cluster.
+    /// </summary>
     public bool IsHinted { get; private set; }
 
-    /// <summary>What went wrong last, for whoever is told that no answer came. What a silo says tells more than that another one is away.</summary>
+    /// <summary>
+    /// A description of the latest problem, for timeout messages. A recent rejection takes precedence, because it is
+    /// more informative than another server being unreachable.
+    /// </summary>
     public string Trouble => IsRefusalRecent ? _refusal!.Value.Text
-        : _trouble.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: It has not answered yet."
+        : _trouble.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
         : _trouble;
 
-    /// <summary>The code of that, if a silo has said it; null: none answers.</summary>
+    /// <summary>The error code of the recent rejection, or <see langword="null"/> if there is none.</summary>
     public ErrorCode? Refusal => IsRefusalRecent ? _refusal!.Value.Code : null;
 
-    /// <summary>Links in a row that were left since no quorum was reached over them.</summary>
+    /// <summary>
+    /// The number of consecutive links that were dropped because their server could not reach a quorum.
+    /// </summary>
     public int CutOffs { get; set; }
 
     /// <summary>
-    /// It may be why a request that is given up now got no answer, whatever others were answered meanwhile; and since then not all endpoints
-    /// have been tried in vain.
+    /// Whether the latest rejection can explain a request that times out now, even if other requests succeeded since.
+    /// It no longer counts after all endpoints have failed.
     /// </summary>
     private bool IsRefusalRecent => _refusal is { } refusal && clock.Monotonic - refusal.At <= options.RequestTimeout
         && _failures - refusal.Failures <= options.Endpoints.Count;
@@ -84,10 +93,13 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public bool IsReady => _phase == Phase.Ready;
 
-    /// <summary>All endpoints have been tried since the last good answer.</summary>
+    /// <summary>Whether all endpoints have failed since the last successful response.</summary>
     public bool IsClusterAway => !IsReady && _failures > options.Endpoints.Count;
 
-    /// <summary>When a part of an answer came after the last whole one; otherwise null.</summary>
+    /// <summary>
+    /// The arrival time of a partial frame that followed the last complete frame, or <see langword="null"/> if there is
+    /// none.
+    /// </summary>
     public TimeSpan? PartAt => _partAt > _frameAt ? _partAt : null;
 
     public TimeSpan NextTry => _notBefore;
@@ -103,14 +115,17 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     private TimeSpan Patience =>
         IsReady ? options.QuorumSilenceMax(CutOffs)
-        // A session that still lives has no time for long tries.
+        // Keep connection attempts short while a session is alive, so that it does not expire.
         : sessions.IsAnyAlive ? options.SilenceMax
         : options.ConnectMax(_failures / options.Endpoints.Count);
 
-    /// <summary>Whether what is heard of link <paramref name="number"/> counts: it is the present one, and not closed.</summary>
+    /// <summary>
+    /// Returns whether link <paramref name="number"/> is the current link and is not closed, so that its events are
+    /// relevant.
+    /// </summary>
     public bool IsPresent(int number) => number == _number && _phase is not (Phase.Idle or Phase.Stopped);
 
-    /// <summary>Tries the next endpoint, unless it is too early.</summary>
+    /// <summary>Connects to the next endpoint unless the retry delay is still running.</summary>
     public void Connect()
     {
         if (clock.Monotonic < _notBefore)
@@ -124,10 +139,10 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         effects.Add(new ClientEffect.Connect(_number, Endpoint));
     }
 
-    /// <summary>Of a connection that is to be opened.</summary>
+    /// <summary>Allocates the number of a new connection.</summary>
     public int NewNumber() => ++_lastNumber;
 
-    /// <summary>Goes on over connection <paramref name="number"/>, which is open, in place of the present one.</summary>
+    /// <summary>Replaces the current connection with the open connection <paramref name="number"/>.</summary>
     public void MoveTo(int number, string endpoint)
     {
         effects.Add(new ClientEffect.Move(number));
@@ -136,7 +151,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         Greet(number);
     }
 
-    /// <summary>The WebSocket of link <paramref name="number"/> is open.</summary>
+    /// <summary>Sends the Hello frame after the WebSocket of link <paramref name="number"/> has opened.</summary>
     public void Greet(int number)
     {
         if (number != _number || _phase != Phase.Connecting)
@@ -149,7 +164,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         });
     }
 
-    /// <summary>The silo's Welcome is good.</summary>
+    /// <summary>Marks the link as ready after a valid Welcome frame.</summary>
     public void Begin(string siloId)
     {
         _phase = Phase.Ready;
@@ -160,7 +175,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public void Send(ClientFrame frame) => effects.Add(new ClientEffect.Send(_number, frame));
 
-    /// <summary>An answer should come soon.</summary>
+    /// <summary>Records that a response is expected promptly.</summary>
     public void Expect()
     {
         if (_expected++ == 0)
@@ -169,8 +184,8 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public void Unexpect() => _expected = Math.Max(0, _expected - 1);
 
-    /// <summary>A frame came in on link <paramref name="number"/>.</summary>
-    /// <returns>Whether it counts.</returns>
+    /// <summary>Records that a frame arrived on link <paramref name="number"/>.</summary>
+    /// <returns>Whether the frame belongs to the current link and must be processed.</returns>
     public bool Hear(int number)
     {
         if (number != _number || _phase is not (Phase.Greeting or Phase.Ready))
@@ -179,33 +194,35 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         return true;
     }
 
-    /// <summary>Link <paramref name="number"/> has been silent since then, and not for longer.</summary>
+    /// <summary>Records that link <paramref name="number"/> last received data at <paramref name="since"/>.</summary>
     public void HearPart(int number, TimeSpan since)
     {
         if (number == _number && _silentSince < since)
             _silentSince = _partAt = since;
     }
 
-    /// <returns>Why the silo is to be left; null: it is well.</returns>
+    /// <summary>Checks whether the server has been unresponsive for too long.</summary>
+    /// <returns>The reason to drop the link, or <see langword="null"/> if the link is healthy.</returns>
     public string? FindSilence()
     {
         if (clock.Monotonic < SilenceEnd)
             return null;
-        // A connection that is dead is found by its pings: this silo lives, and gets no answer itself.
-        string reason = $"It was silent for {Patience}.";
+        // Pings detect a dead connection. A server that reaches this timeout is therefore alive but cannot reach a
+        // quorum.
+        string reason = $"The server did not respond within {Patience}.";
         if (IsReady)
             CutOff(reason);
         return reason;
     }
 
-    /// <summary>The silo lives, and reaches no quorum.</summary>
+    /// <summary>Records that the server is alive but cannot reach a quorum.</summary>
     public void CutOff(string reason)
     {
         CutOffs++;
         NoteRefusal(ErrorCode.NoQuorum, reason);
     }
 
-    /// <summary>The silo answered to the purpose: the address is good.</summary>
+    /// <summary>Resets the failure counts after a successful response.</summary>
     public void OnGoodAnswer()
     {
         if (_refusal is { } refusal)
@@ -214,18 +231,18 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         _refusals = 0;
     }
 
-    /// <summary>A refusal that says nothing about the request: remembered, and perhaps another silo does better.</summary>
-    /// <returns>Why the silo is to be left; null: it isn't.</returns>
+    /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>
+    /// <returns>The reason to try another server, or <see langword="null"/> to keep the link.</returns>
     public string? OnRefusal(ErrorCode code, string message, string leaderHint)
     {
         NoteRefusal(code, message);
         if (code == ErrorCode.NotLeader && ClientEndpoint.Hinted(leaderHint, Endpoint) is { } leader && leader != Endpoint.TrimEnd('/'))
         {
             _hint = leader;
-            return $"The leader is at {leader}.";
+            return $"The server redirected the client to the leader at {leader}.";
         }
         return ErrorRules.IsOfTheSilo(code) && options.Endpoints.Count > 1 && ++_refusals >= RefusalsMax
-            ? $"{code}, {RefusalsMax} times."
+            ? $"The server rejected {RefusalsMax} consecutive requests, most recently with {code}."
             : null;
     }
 
@@ -234,7 +251,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 
-    /// <summary>It could not be opened, or is gone.</summary>
+    /// <summary>Records that the link could not be opened or has closed, and schedules the next attempt.</summary>
     public void End(string reason)
     {
         _trouble = $"{Endpoint}: {reason}";
@@ -245,6 +262,6 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         _notBefore = clock.Monotonic + backoff.BeforeReconnect(_failures, options.Endpoints.Count);
     }
 
-    /// <summary>For good: nothing more is sent.</summary>
+    /// <summary>Stops the link permanently.</summary>
     public void Stop() => _phase = Phase.Stopped;
 }

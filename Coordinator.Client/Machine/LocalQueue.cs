@@ -30,7 +30,7 @@ internal sealed class LocalQueue(ResourceKey key)
     /// </summary>
     public bool IsAwaited { get; set; }
 
-    /// <summary>The cluster is being asked whether that is still so.</summary>
+    /// <summary>Whether a query is in progress to check that <see cref="IsAwaited"/> is still true.</summary>
     public bool IsLookedAt { get; set; }
 
     /// <summary>
@@ -51,7 +51,10 @@ internal sealed class LocalQueue(ResourceKey key)
     public bool IsUpgrading =>
         Waiting.First is { Value.Upgrades: not null } || Acquires.Exists(acquire => acquire.Upgrades is not null);
 
-    /// <summary>Whether somebody waits for his upgrade. One whose cancel is on its way is only in the way for a moment.</summary>
+    /// <summary>
+    /// Whether a caller is waiting for an upgrade. An upgrade that is being canceled does not count, because it blocks
+    /// only briefly.
+    /// </summary>
     public bool IsUpgradeWanted =>
         Waiting.First is { Value.Upgrades: not null } || Acquires.Exists(acquire => acquire is { Upgrades: not null, Caller: not null });
 
@@ -67,7 +70,7 @@ internal sealed class LocalQueue(ResourceKey key)
         // Only the cluster knows whether permits are available.
         if (acquire.Request.IsCounted)
             return acquire.IsTrying || HasCapacity;
-        // The other readers' holding would become exclusive with it: it goes once they have left.
+        // The upgrade would also make the other local readers' grant exclusive, so it waits until they have left.
         if (acquire.Upgrades is not null)
             return Acquires.Count == 0 && Holdings.Count == 1;
         if (!IsInUse)

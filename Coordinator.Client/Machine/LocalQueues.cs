@@ -23,7 +23,7 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
 
     public long LastArrival { get; private set; }
 
-    /// <summary>Somebody waits, here or at the cluster.</summary>
+    /// <summary>Whether any acquire is waiting, in the client or at the server.</summary>
     public bool IsAnybodyWaiting => _queues.Values.Any(queue => queue.Acquires.Count > 0 || queue.Waiting.Count > 0);
 
     public long NextArrival() => ++LastArrival;
@@ -157,12 +157,15 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
 
     public void RemoveIfIdle(LocalQueue queue)
     {
-        // An acquire whose cancel is answered late leaves a queue that was idle before: the name may have another one by now.
+        // A late cancel response can refer to a queue that was already removed. The name might have a new queue by now.
         if (queue.IsIdle && _queues.GetValueOrDefault(queue.Key) == queue)
             _queues.Remove(queue.Key);
     }
 
-    /// <summary>Whoever the readers of this client stand back for may leave without the lock, and nobody would say so.</summary>
+    /// <summary>
+    /// Schedules a check of the remote waiter that local readers are yielding to. That waiter can leave the queue
+    /// without any notification.
+    /// </summary>
     public void LookForWaiters(IReadOnlyList<LocalQueue> queues)
     {
         foreach (LocalQueue queue in queues)

@@ -1,14 +1,14 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Time as the machine's inputs have told it. Invariant: the monotonic time never goes back, though readings may come in out of
-/// order.
+/// The machine's time, as reported by its inputs. Invariant: the monotonic time never decreases, even if readings
+/// arrive out of order.
 /// </summary>
 internal sealed class MachineClock(MachineOptions options, ClientInstant now)
 {
     private TimeSpan _wallAhead;
 
-    // When the machine asked to be ticked, and since when it has been in time.
+    // The time of the requested tick, and the time since which ticks have been punctual.
     private TimeSpan _tickDue = TimeSpan.MaxValue;
     private TimeSpan _inTimeSince = TimeSpan.MinValue;
 
@@ -16,12 +16,12 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
 
     public TimeSpan Monotonic => Now.Monotonic;
 
-    /// <summary>Until then only what is due by the monotonic clock is looked at.</summary>
+    /// <summary>The time of the next wall clock check. Until then, only monotonic deadlines are checked.</summary>
     public TimeSpan WallLookDue { get; private set; } = TimeSpan.MinValue;
 
     /// <summary>
-    /// Until then this client may still have to read what came while it stood still itself: stopped, or starved of
-    /// processor time. Its own stillness is not the silo's.
+    /// The time until which the client might still be reading data that arrived while it was paused or starved of CPU.
+    /// The server is not considered unresponsive before then.
     /// </summary>
     public TimeSpan ListeningEnd =>
         _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.SilenceMax;
@@ -35,14 +35,15 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
         _tickDue = TimeSpan.MaxValue;
     }
 
-    /// <summary>Notes when the next tick is asked for.</summary>
+    /// <summary>Records the time at which the next tick is requested.</summary>
     public TimeSpan AskForTick(TimeSpan due) => _tickDue = due;
 
     /// <summary>
-    /// By the wall clock a deadline may come sooner. That one is looked at now and then, and whenever it has gone another way than the
-    /// monotonic one: a look at everything for each frame would fill the processor of whoever holds thousands of leases.
+    /// Decides whether to check deadlines against the wall clock, which can bring them forward. The check runs
+    /// periodically and whenever the two clocks diverge. Checking on every frame would be too expensive for a client
+    /// with thousands of leases.
     /// </summary>
-    /// <returns>Whether to look now; then the next look is a while away.</returns>
+    /// <returns>Whether to check now. If so, the next check is scheduled.</returns>
     public bool BeginWallLook()
     {
         TimeSpan ahead = Now.Wall - Monotonic;

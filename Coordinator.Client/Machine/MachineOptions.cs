@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>What the machine is told before it starts. Valid: whoever makes one has checked it.</summary>
+/// <summary>
+/// The configuration of a <see cref="ClientMachine"/>. The code that creates the options must validate them.
+/// </summary>
 internal sealed record MachineOptions
 {
     public required IReadOnlyList<string> Endpoints { get; init; }
@@ -13,97 +15,119 @@ internal sealed record MachineOptions
     public string ClientName { get; init; } = "";
     public int OpenRequestsMax { get; init; } = 1024;
 
-    /// <summary>That all of this machine's requests are for.</summary>
+    /// <summary>The group that all of this machine's requests are for.</summary>
     public int Group { get; init; }
 
-    /// <summary>How many the cluster has; 0: the first Welcome tells.</summary>
+    /// <summary>The number of groups in the cluster, or 0 to learn it from the first Welcome frame.</summary>
     public int Groups { get; init; }
 
-    /// <summary>One session for all of the client's life: once it is lost, whatever needs it is refused.</summary>
+    /// <summary>
+    /// Whether the client has only one session. After that session is lost, requests that need it are rejected.
+    /// </summary>
     public bool IsSingleSession { get; init; }
 
-    /// <summary>A busy client goes to the leader's silo.</summary>
+    /// <summary>Whether a busy client moves to the leader's server.</summary>
     public bool FollowsLeader { get; init; }
 
-    /// <summary>Delivered items of one stream that may wait for their consumer; more, and the watch is put off.</summary>
+    /// <summary>The maximum number of unconsumed items of one stream. Beyond it, the watch is suspended.</summary>
     public int StreamItemsMax { get; init; } = 4096;
 
-    /// <inheritdoc cref="StreamItemsMax"/>
+    /// <summary>The maximum size of the unconsumed items of one stream. Beyond it, the watch is suspended.</summary>
     public long StreamBytesMax { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>Of the jitter.</summary>
+    /// <summary>The seed of the random jitter.</summary>
     public required int Seed { get; init; }
 
     /// <summary>
-    /// 16 bytes that no other client ever gets: two that shared a nonce would share a session, and its holdings.
+    /// Generates a globally unique 16-byte nonce. Two clients with the same nonce would share a session and its grants.
     /// </summary>
     public required Func<byte[]> NextNonce { get; init; }
 
-    /// <summary>A connection from which nothing came for this long, though something was due, is taken for dead.</summary>
+    /// <summary>
+    /// The time without data after which a connection with an outstanding response is considered dead.
+    /// </summary>
     public TimeSpan SilenceMax => Min(SessionTtl / 4, Min(RequestTimeout / 2, TimeSpan.FromSeconds(5)));
 
     /// <summary>
-    /// How long a try to connect may take. A dead silo must not cost the session; but a slow line or a busy silo may need longer,
-    /// which shows when all have been tried in vain.
+    /// Returns the timeout of a connection attempt. It starts short, so that a dead server does not cause the session
+    /// to expire. It grows after all endpoints have failed, because a slow link or a busy server can need longer.
     /// </summary>
-    /// <param name="rounds">How often all endpoints have been tried since the last good answer.</param>
+    /// <param name="rounds">The number of passes over all endpoints since the last successful response.</param>
     public TimeSpan ConnectMax(int rounds) =>
         Max(SilenceMax, ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
 
-    /// <summary>How often a quorum is asked for where nothing but a silo's own state is shown.</summary>
+    /// <summary>The interval between quorum checks for a client that only reads the server's local state.</summary>
     public static readonly TimeSpan QuorumAskedEvery = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// How long a silo may go on without a quorum's answer. The first round has to be over while a session lives; if no silo has a
-    /// quorum, to go from one to the next helps nobody, and costs them connections.
+    /// Returns how long a server can go without a response from a quorum before the client leaves it. The first pass
+    /// over the servers must finish within a session's lifetime. Later passes are slower, because reconnecting only
+    /// adds load if no server has a quorum.
     /// </summary>
-    /// <param name="cutOffs">How many silos have been left for that since a quorum was heard of.</param>
+    /// <param name="cutOffs">
+    /// The number of servers that were left for this reason since the last response from a quorum.
+    /// </param>
     public TimeSpan QuorumSilenceMax(int cutOffs)
     {
-        // One address may stand for several silos.
+        // One address can resolve to several servers.
         int rounds = cutOffs / Math.Max(Endpoints.Count, 3);
         return ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
     }
 
-    /// <summary>A tick that comes later than this after it was due shows that the client itself stood still.</summary>
+    /// <summary>A tick that is later than this shows that the client itself was paused.</summary>
     public TimeSpan LateMax => SilenceMax / 4;
 
-    /// <summary>A silo that is not heard of at a wait's end gets this long before the client ends the wait itself.</summary>
+    /// <summary>
+    /// The extra time that a server has to report the end of a wait before the client cancels the wait itself.
+    /// </summary>
     public TimeSpan WaitGrace => Min(SilenceMax, TimeSpan.FromMilliseconds(500));
 
-    /// <summary>How long the cluster has to answer whoever doesn't wait, or whose wait is over.</summary>
+    /// <summary>The time that the cluster has to respond to a try, or to an acquire whose wait has ended.</summary>
     public TimeSpan LastAnswerMax => Min(RequestTimeout, Max(RequestTimeout / 5, TimeSpan.FromSeconds(2)));
 
-    /// <summary>Pauses between attempts grow up to this: short enough for several within a session's life.</summary>
+    /// <summary>
+    /// The maximum retry delay, which is short enough for several attempts within a session's lifetime.
+    /// </summary>
     public TimeSpan BackoffMax => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
 
-    /// <summary>Less than that is no jump to the shortest life.</summary>
+    /// <summary>
+    /// The smallest divergence of the wall clock that counts as a jump. Less is negligible even for the shortest TTL.
+    /// </summary>
     public static readonly TimeSpan WallJumpMin = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>How often the wall clock is looked at while a session lives: a sleep shows only there.</summary>
+    /// <summary>
+    /// The interval between wall clock checks while a session is alive. A system sleep might be visible only on that
+    /// clock.
+    /// </summary>
     public TimeSpan WallCheckInterval =>
         Min(Max(SessionTtl / 20, TimeSpan.FromMilliseconds(25)), TimeSpan.FromMilliseconds(500));
 
     /// <summary>
-    /// How long the cluster has to say what still lives, when only the wall clock says that its time is over.
+    /// The time that the cluster has to confirm a session or grant whose deadline has passed only on the wall clock.
     /// </summary>
     public TimeSpan AnswerMax => Min(SessionTtl / 4, TimeSpan.FromSeconds(1));
 
-    /// <summary>Of what was asked for by a request sent then.</summary>
+    /// <summary>
+    /// Creates the lifetime of a session, lease or grant whose request was sent at <paramref name="sent"/>.
+    /// </summary>
     public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, AnswerMax);
 
-    /// <summary>A wait of so long may be one for ever.</summary>
+    /// <summary>The duration after which a wait is checked for a possible deadlock.</summary>
     public TimeSpan LongWait { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a client that is disposed goes on telling the cluster so.</summary>
+    /// <summary>The maximum time that a disposed client spends notifying the cluster.</summary>
     public TimeSpan ShutdownMax => Min(RequestTimeout, TimeSpan.FromSeconds(2));
 
-    /// <summary>How often readers who stand back for a writer of another client look whether he still waits.</summary>
+    /// <summary>
+    /// The interval at which readers that yield to another client's writer check whether that writer is still waiting.
+    /// </summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
     public TimeSpan Validity(TimeSpan ttl) => ttl - ttl * DriftMarginRatio - DriftMargin;
 
-    /// <summary>As <see cref="Validity"/>, of a hold, which may be shorter than the margin.</summary>
+    /// <summary>
+    /// Returns the <see cref="Validity"/> of a hold, which is zero if the hold is shorter than the drift margin.
+    /// </summary>
     public TimeSpan HoldValidity(TimeSpan hold) => Max(Validity(hold), TimeSpan.Zero);
 
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// All that has no final answer: what was sent, or is to be, by correlation id; and commands that wait for a session, in order.
-/// Each is sent again until it is closed. Invariant: all that is sent is for the machine's own group.
+/// Tracks all operations without a final response. Operations that are ready to send are indexed by correlation ID, and
+/// commands that need a session wait in a queue. Each operation is resent until it is closed. Invariant: every frame is
+/// for the machine's own group.
 /// </summary>
 internal sealed class OpenOperations(
     MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link, QuorumWatch quorum, KnownCluster cluster)
@@ -19,7 +20,7 @@ internal sealed class OpenOperations(
 
     public Dictionary<long, Operation>.ValueCollection All => _open.Values;
 
-    /// <summary>Commands that wait for a session, in order.</summary>
+    /// <summary>The commands that are waiting for a session, in order.</summary>
     public IReadOnlyCollection<CommandOperation> Unsent => _unsent;
 
     public CommandOperation? FirstUnsent => _unsent.First?.Value;
@@ -32,13 +33,16 @@ internal sealed class OpenOperations(
 
     public bool Contains(Operation operation) => _open.ContainsKey(operation.Id);
 
-    /// <summary>What awaits an answer of this id; null: nothing, and the answer is passed over.</summary>
+    /// <summary>
+    /// Returns the sent operation with this correlation ID, or <see langword="null"/> if there is none and the response
+    /// must be ignored.
+    /// </summary>
     public Operation? FindSent(long correlationId) =>
         _open.TryGetValue(correlationId, out Operation? operation) && operation.IsOnWire ? operation : null;
 
     public Operation? TakeDue() => _timers.TakeDue(clock.Monotonic);
 
-    /// <summary>Looks at it again when it wants to be.</summary>
+    /// <summary>Sets the operation's timer to its next due time.</summary>
     public void Arm(Operation operation) => _timers.Arm(operation, operation.NextDue);
 
     public void Disarm(Operation operation) => _timers.Remove(operation);
@@ -58,7 +62,7 @@ internal sealed class OpenOperations(
         Add((Operation)query);
     }
 
-    /// <summary>It is sent when its time to be repeated has come.</summary>
+    /// <summary>Adds a query that is first sent at its retry time.</summary>
     public void AddForLater(QueryOperation query)
     {
         MakeFrame(query);
@@ -66,7 +70,9 @@ internal sealed class OpenOperations(
         Arm(query);
     }
 
-    /// <summary>A command in a session: with a request id of it, and the bytes that go with that id for good.</summary>
+    /// <summary>
+    /// Adds a command to a session. The command gets a request ID, and the bytes for that ID never change.
+    /// </summary>
     public void Add(CommandOperation operation, Session session)
     {
         Assign(operation, session);
@@ -90,14 +96,14 @@ internal sealed class OpenOperations(
         operation.FirstSent = null;
     }
 
-    /// <summary>It waits for a session.</summary>
+    /// <summary>Queues a command until a session is available.</summary>
     public void Enqueue(CommandOperation operation)
     {
         operation.Unsent = _unsent.AddLast(operation);
         Arm(operation);
     }
 
-    /// <summary>There is a session for it.</summary>
+    /// <summary>Removes a command from the queue of commands that are waiting for a session.</summary>
     public void Dequeue(CommandOperation operation)
     {
         if (operation.Unsent is not { } place)
@@ -106,7 +112,7 @@ internal sealed class OpenOperations(
         operation.Unsent = null;
     }
 
-    /// <summary>Back to those not sent yet, for the next session.</summary>
+    /// <summary>Resets a command and queues it for the next session.</summary>
     public void SendInNextSession(CommandOperation operation)
     {
         Reset(operation);
@@ -161,14 +167,14 @@ internal sealed class OpenOperations(
 
     public void RemoveBarrier(object owner) => _sendQueue.Remove(owner);
 
-    /// <summary>What is sent and not answered is so no more.</summary>
+    /// <summary>Marks all operations as no longer in flight after the link has closed.</summary>
     public void OnLinkGone()
     {
         foreach (Operation operation in _open.Values)
             operation.IsOnWire = false;
     }
 
-    /// <summary>All that is open goes out on a new link.</summary>
+    /// <summary>Resends all open operations on a new link.</summary>
     public void SendAgain()
     {
         foreach (Operation operation in InOrder())
@@ -179,8 +185,8 @@ internal sealed class OpenOperations(
         }
     }
 
-    /// <summary>Sends it again if that is due.</summary>
-    /// <returns>Whether the silo has left it unanswered for too long.</returns>
+    /// <summary>Resends an operation if its retry is due.</summary>
+    /// <returns>Whether the server's response is overdue.</returns>
     public bool LookAt(Operation operation)
     {
         bool isOverdue = operation.IsOnWire && clock.Monotonic >= operation.OverdueAt;
@@ -192,7 +198,7 @@ internal sealed class OpenOperations(
         }
         else if (!operation.IsOnWire && clock.Monotonic >= operation.RetryAt)
         {
-            // Without a link there is nothing to time: the next one begins by sending all that is open.
+            // No timer is needed without a link, because the next link starts by sending all open operations.
             operation.RetryAt = TimeSpan.MaxValue;
             if (link.IsReady)
                 Send(operation);
@@ -208,7 +214,8 @@ internal sealed class OpenOperations(
     }
 
     /// <summary>
-    /// Asks again under a new request id: the log's answer to the old one is final, but not what is needed.
+    /// Retries a command under a new request ID, because the log's result for the old ID is final but not the required
+    /// one.
     /// </summary>
     public void Reissue(CommandOperation operation)
     {
@@ -217,7 +224,7 @@ internal sealed class OpenOperations(
         RetryLater(operation);
     }
 
-    /// <summary>Nobody wants the answer any more.</summary>
+    /// <summary>Withdraws an operation whose response is no longer needed.</summary>
     public void Withdraw(Operation operation)
     {
         if (operation.IsOnWire)
@@ -243,7 +250,7 @@ internal sealed class OpenOperations(
         Add(revoke, session);
     }
 
-    /// <summary>The silo is told that nobody wants the answer.</summary>
+    /// <summary>Notifies the server that the response to an operation is no longer needed.</summary>
     public void Abandon(Operation operation)
     {
         ClientFrame frame = NewFrame(operation.Id);
@@ -251,7 +258,9 @@ internal sealed class OpenOperations(
         link.Send(frame);
     }
 
-    /// <summary>It is answered, or the answer is not awaited any more.</summary>
+    /// <summary>
+    /// Marks an operation as no longer in flight, because its response has arrived or is no longer expected.
+    /// </summary>
     public void OffWire(Operation operation)
     {
         operation.IsOnWire = false;
@@ -294,15 +303,15 @@ internal sealed class OpenOperations(
         Dequeue(command);
         if (command.Session is not { } session)
             return;
-        // While an acquire's cancel is open, its result is still asked for.
+        // Keep the slot open while the acquire's cancel is open, because the cancel still needs the stored result.
         command.Slot!.IsClosed |= command is not AcquireOperation { IsResolved: true, Cancel: not null };
         command.Session = null;
         session.OpenOperations--;
     }
 
     /// <summary>
-    /// Before each sending of a stream: it has a correlation id of its own and begins where the last page left off, so that pages of an
-    /// earlier sending count for nothing. The caller puts it back among the timers, whose order depends on the id.
+    /// Prepares a stream for each send. It gets a new correlation ID, so that pages of an earlier send are ignored, and
+    /// it resumes after the last page. The caller must rearm the timer, because the timer order depends on the ID.
     /// </summary>
     private void Renew(StreamOperation stream)
     {

@@ -3,69 +3,86 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// One request on its way. Invariant: its frame is made once for each request id and sent unchanged however often, but for
-/// the answers that it confirms, so that a repeat can only ever be taken for the same request (rule 14).
+/// A request in progress. Invariant: its frame is created once per request ID and resent unchanged, except for the
+/// responses that it acknowledges. A resend is therefore always recognized as the same request (rule 14).
 /// </summary>
 internal abstract class Operation : ITimed
 {
-    /// <summary>Correlation id, and the order of submission.</summary>
+    /// <summary>The correlation ID, which also reflects the submission order.</summary>
     public long Id { get; set; }
 
-    /// <summary>Who is told, as the loop knows it; null once told, or if nobody ever asked.</summary>
+    /// <summary>
+    /// The loop's object for the waiting caller, or <see langword="null"/> if the caller has been completed or the
+    /// operation is internal.
+    /// </summary>
     public object? Caller { get; set; }
 
-    /// <summary>What decides its group, if whoever submits it can't know yet; null: it is for the machine's own.</summary>
+    /// <summary>
+    /// The scope that determines the group if the group count was unknown at submission, or <see langword="null"/> if
+    /// the operation is for this machine's group.
+    /// </summary>
     public Scope? Scope { get; set; }
 
-    /// <summary>The caller's span, as the header of W3C Trace Context has it; null: there is none.</summary>
+    /// <summary>
+    /// The W3C <c>traceparent</c> value of the caller's span, or <see langword="null"/> if there is no span.
+    /// </summary>
     public string? TraceParent { get; set; }
 
-    /// <summary>What is sent; null before the first sending.</summary>
+    /// <summary>The frame to send, or <see langword="null"/> if it has not been created yet.</summary>
     public ClientFrame? Frame { get; set; }
 
-    /// <summary>How often it was sent.</summary>
+    /// <summary>The number of times that the frame has been sent.</summary>
     public int Sends { get; set; }
 
-    /// <summary>
-    /// When its frame was sent for the first time, and for the last. An entry of the log may be of any sending; an answer
-    /// that comes in on a link is to the last.
-    /// </summary>
+    /// <summary>The time at which the frame was first sent. A log entry can result from any send.</summary>
     public ClientInstant? FirstSent { get; set; }
 
-    /// <inheritdoc cref="FirstSent"/>
+    /// <summary>
+    /// The time at which the frame was last sent. A response on a link always belongs to the last send.
+    /// </summary>
     public ClientInstant LastSent { get; set; }
 
-    /// <summary>Refusals in a row that were no final answer.</summary>
+    /// <summary>The number of consecutive transient rejections.</summary>
     public int Failures { get; set; }
 
-    /// <summary>Sent on the present link and not answered.</summary>
+    /// <summary>Whether the operation was sent on the current link and has no response yet.</summary>
     public bool IsOnWire { get; set; }
 
-    /// <summary>When to send it again after a refusal; <see cref="TimeSpan.MaxValue"/> for not by the clock.</summary>
+    /// <summary>
+    /// The time of the next retry after a rejection, or <see cref="TimeSpan.MaxValue"/> if no retry is scheduled.
+    /// </summary>
     public TimeSpan RetryAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>When a silo that has not answered it is left for another; set while it is on the wire.</summary>
+    /// <summary>
+    /// The time at which the client switches to another server if no response has arrived. It applies only while the
+    /// operation is in flight.
+    /// </summary>
     public TimeSpan OverdueAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>When its caller is told that no answer came; <see cref="TimeSpan.MaxValue"/> for never.</summary>
+    /// <summary>
+    /// The time at which the call times out, or <see cref="TimeSpan.MaxValue"/> if it has no timeout.
+    /// </summary>
     public TimeSpan GiveUpAt { get; set; } = TimeSpan.MaxValue;
 
     public TimeSpan Due { get; set; }
 
     public int HeapIndex { get; set; } = -1;
 
-    /// <summary>False for what may be silent for long although all is well.</summary>
+    /// <summary>
+    /// Whether a prompt response is expected. It is <see langword="false"/> for operations such as waits and watches.
+    /// </summary>
     public virtual bool IsAnsweredSoon => true;
 
     /// <summary>
-    /// However many requests are open: what gives something back is what others wait for, and what keeps something alive can't wait.
+    /// Whether the operation is exempt from the limit on open requests. Releases are exempt because other callers wait
+    /// for them, and renewals because they cannot be delayed.
     /// </summary>
     public virtual bool IsAlwaysLetIn => false;
 
     /// <summary>Whether the operation waits for the barriers in the <see cref="SendQueue"/>. Cancels and renewals do not.</summary>
     public virtual bool IsOrdered => false;
 
-    /// <summary>The next moment at which this wants to be looked at.</summary>
+    /// <summary>The next time at which the operation needs attention.</summary>
     public virtual TimeSpan NextDue
     {
         get
@@ -76,16 +93,17 @@ internal abstract class Operation : ITimed
     }
 }
 
-/// <summary>A read: may be repeated and dropped freely.</summary>
+/// <summary>A read, which can safely be retried or dropped.</summary>
 internal sealed class QueryOperation(Query query) : Operation
 {
     public Query Query { get; } = query;
 
-    /// <summary>Asked for whether the cluster serves, however many of the application's requests are open.</summary>
+    /// <summary>Whether the query is a health probe, which is exempt from the limit on open requests.</summary>
     public bool IsProbe { get; init; }
 
     /// <summary>
-    /// Asked by the machine itself, to hear whether the silo reaches a quorum, which has a time of its own for the answer.
+    /// Whether the query is the machine's own check that the server can reach a quorum. That check has a separate
+    /// timeout.
     /// </summary>
     public bool IsQuestion { get; init; }
 
@@ -96,38 +114,51 @@ internal sealed class QueryOperation(Query query) : Operation
     // A caller reads to learn the outcome of a write that it has given up, so that outcome must be final by then.
     public override bool IsOrdered => Caller is not null && !Query.Serializable && !IsProbe;
 
-    /// <summary>Asked by the machine itself, for how much is left of a hold; otherwise null.</summary>
+    /// <summary>
+    /// For an internal query of a grant's remaining hold time, the preceding mark. Otherwise <see langword="null"/>.
+    /// </summary>
     public MarkOperation? Measures { get; init; }
 
-    /// <summary>Asked by the machine itself, for why somebody waits; otherwise null.</summary>
+    /// <summary>
+    /// For an internal query that diagnoses a long wait, the search that it belongs to. Otherwise
+    /// <see langword="null"/>.
+    /// </summary>
     public CycleSearch? Searches { get; init; }
 
-    /// <summary>Asked by the machine itself, for whether others still wait for it; otherwise null.</summary>
+    /// <summary>
+    /// For an internal query of whether remote waiters still exist, the affected queue. Otherwise
+    /// <see langword="null"/>.
+    /// </summary>
     public LocalQueue? LooksAt { get; init; }
 }
 
-/// <summary>An entry of the log, in a session. Invariant: a session and a request id exactly from its first sending.</summary>
+/// <summary>
+/// A command that is written to the log within a session. Invariant: it has a session and a request ID exactly from its
+/// first send.
+/// </summary>
 internal abstract class CommandOperation : Operation
 {
     public Session? Session { get; set; }
 
     public RequestSlot? Slot { get; set; }
 
-    /// <summary>Its place among those not sent yet.</summary>
+    /// <summary>The node in the queue of commands that are waiting for a session.</summary>
     public LinkedListNode<CommandOperation>? Unsent { get; set; }
 
     public override bool IsOrdered => this is WriteOperation or AcquireOperation or ReleaseOperation or HoldingOperation;
 
-    /// <summary>A fresh command with the operation alone filled in.</summary>
+    /// <summary>Creates a new command in which only the operation is set.</summary>
     public abstract Command MakeCommand(TimeSpan now);
 }
 
-/// <summary>A change of the configuration.</summary>
+/// <summary>A write, such as a configuration change.</summary>
 internal sealed class WriteOperation(Command command) : CommandOperation
 {
     public Command.OperationOneofCase Kind => command.OperationCase;
 
-    /// <summary>It may put keys that end with its session, or follow a job, which ends with it too.</summary>
+    /// <summary>
+    /// Whether the command can bind keys to its session or follow a job, both of which end with the session.
+    /// </summary>
     public bool BindsKeys { get; } = command.PutConfig is { BindSession: true } || command.PutJob is { Once: false }
         || (command.Transaction is { } transaction
             && transaction.Then.Concat(transaction.Else).Any(operation => operation.Put is { BindSession: true }));
@@ -136,13 +167,14 @@ internal sealed class WriteOperation(Command command) : CommandOperation
 }
 
 /// <summary>
-/// Gives one resource of a holding back; repeated until answered or its session is over: in the log, if it tells how the run of a job ended.
+/// Releases one resource of a grant. It is retried until it is confirmed or its session ends. If it reports the result
+/// of a job run, it is retried until the session has ended in the log.
 /// </summary>
 internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandOperation
 {
     public Holding Holding { get; } = holding;
 
-    /// <summary>Its caller waits for the cluster's word, however long that takes.</summary>
+    /// <summary>Whether the caller waits for the cluster's confirmation without a timeout.</summary>
     public bool IsPatient { get; init; }
 
     public override bool IsAlwaysLetIn => true;
@@ -150,7 +182,9 @@ internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandO
     public override Command MakeCommand(TimeSpan now) => new() { ReleaseLock = Holding.ToReleaseLock(part) };
 }
 
-/// <summary>What only its holder does to a holding: downgrades it, proclaims, hands over.</summary>
+/// <summary>
+/// An operation that only the holder of a grant can perform, which is a downgrade, proclaim or handover.
+/// </summary>
 internal sealed class HoldingOperation(Holding holding, Command command) : CommandOperation
 {
     public Holding Holding { get; } = holding;
@@ -166,23 +200,28 @@ internal sealed class HoldingOperation(Holding holding, Command command) : Comma
 }
 
 /// <summary>
-/// An entry that changes nothing: a cancel of an acquire that was granted, which gives nothing back. What the log's time
-/// is after it, it was at the most when this was first sent.
+/// A no-op log entry that provides a time reference. It cancels an already granted acquire without releasing it. The
+/// log time after this entry is an upper bound for the log time at its first send.
 /// </summary>
 internal sealed class MarkOperation(Holding holding) : CommandOperation
 {
-    /// <summary>Whose remaining time is then read.</summary>
+    /// <summary>The grant whose remaining time is read afterward.</summary>
     public Holding Holding { get; } = holding;
 
     public override Command MakeCommand(TimeSpan now) => new() { CancelWait = new CancelWait { RequestId = Holding.RequestId } };
 }
 
-/// <summary>Ends the wait of an acquire; repeated until answered or the session is over (rule 16).</summary>
+/// <summary>
+/// Cancels the wait of an acquire. It is retried until it is confirmed or the session ends (rule 16).
+/// </summary>
 internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGranted) : CommandOperation
 {
     public AcquireOperation Acquire { get; } = acquire;
 
-    /// <summary>Nobody waits for the holding any more; otherwise a grant that came first is handed out.</summary>
+    /// <summary>
+    /// Whether to release a grant that preceded the cancel, because the caller has left. Otherwise the grant is
+    /// returned to the caller.
+    /// </summary>
     public bool ReleaseIfGranted { get; } = releaseIfGranted;
 
     public override Command MakeCommand(TimeSpan now) => new()
@@ -192,8 +231,9 @@ internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGr
 }
 
 /// <summary>
-/// Makes the outcome of a request final that the client has given up (rule 30). If the request has not reached the log,
-/// its id is used up and a late copy is rejected. If it is an acquire that was granted, the grant is released as unused.
+/// Finalizes the outcome of a request that the client has abandoned (rule 30). If the request has not reached the log,
+/// its ID is consumed and a late copy is rejected. If it is an acquire that was granted, the grant is released as
+/// unused.
 /// </summary>
 internal sealed class RevokeOperation(long requestId) : CommandOperation
 {
@@ -201,13 +241,13 @@ internal sealed class RevokeOperation(long requestId) : CommandOperation
         new() { CancelWait = new CancelWait { RequestId = requestId, ReleaseIfGranted = true } };
 }
 
-/// <summary>Done when there is a session; nothing is sent for it.</summary>
+/// <summary>An operation that completes when a session is open. It sends no command of its own.</summary>
 internal sealed class OpenSessionOperation : CommandOperation
 {
-    public override Command MakeCommand(TimeSpan now) => throw new InvalidOperationException("Opening a session is no command in one.");
+    public override Command MakeCommand(TimeSpan now) => throw new InvalidOperationException("OpenSessionOperation has no command to send.");
 }
 
-/// <summary>Ends a session that is needed no more; all that it holds ends with it.</summary>
+/// <summary>Ends a session that is no longer needed, which releases all of its grants.</summary>
 internal sealed class EndSessionOperation : CommandOperation
 {
     public override Command MakeCommand(TimeSpan now) => new() { EndSession = new EndSession() };

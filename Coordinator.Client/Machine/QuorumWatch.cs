@@ -4,17 +4,18 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Whether the silo reaches a quorum. One that is cut off from the others goes on answering: with refusals, and with its own
-/// state, which grows old. So it is left when keep-alives, or questions that the machine asks for this alone, get no answer from
-/// a quorum for too long, whatever else the silo says.
+/// Detects a server that cannot reach a quorum. A partitioned server continues to respond with rejections and
+/// increasingly stale data. The client therefore leaves a server if keep-alives and dedicated quorum checks get no
+/// response from a quorum for too long, regardless of other responses.
 /// </summary>
 internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Backoff backoff, Link link, SessionList sessions)
 {
-    // When the first keep-alive or question was sent since a quorum was heard of; null: none was. And for how long that may go on.
+    // The time of the first keep-alive or quorum check since the last response from a quorum (null if none was sent),
+    // and the timeout for it.
     private TimeSpan? _awaitedSince;
     private TimeSpan _patience;
 
-    // Somebody is shown what the silo knows itself, without a quorum.
+    // Whether a caller is reading the server's local state, which needs no quorum.
     private bool _showsOwnState;
     private TimeSpan _questionAt = TimeSpan.MaxValue;
     private QueryOperation? _question;
@@ -28,7 +29,8 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
             if (!link.IsReady || _awaitedSince is not { } since)
                 return TimeSpan.MaxValue;
             TimeSpan end = since + _patience;
-            // A part of a large answer has come last, and others wait behind it. A session can't wait for that as long as a read.
+            // A large response is still arriving, and other responses are queued behind it. A live session cannot wait
+            // for it as long as a read can.
             if (link.PartAt is { } partAt)
             {
                 TimeSpan longest = sessions.IsAnyAlive ? 2 * _patience : options.RequestTimeout;
@@ -43,11 +45,14 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         _awaitedSince = null;
         _showsOwnState = false;
         _patience = backoff.Spread(options.QuorumSilenceMax(link.CutOffs));
-        // Whoever comes from a silo that was cut off asks this one at once.
+        // After leaving a partitioned server, check the new server immediately.
         _questionAt = link.CutOffs == 0 ? TimeSpan.MaxValue : clock.Monotonic;
     }
 
-    /// <returns>The question that is still open, if there is one. The next link has its own: this one would keep the client connecting though it needs nothing.</returns>
+    /// <summary>Stops monitoring the current link.</summary>
+    /// <returns>
+    /// The open quorum check, if any. The caller must close it, or it would make an otherwise idle client reconnect.
+    /// </returns>
     public QueryOperation? End()
     {
         QueryOperation? question = _question;
@@ -56,7 +61,7 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         return question;
     }
 
-    /// <summary>Something was sent by whose answer the silo is judged.</summary>
+    /// <summary>Records that a request was sent whose response requires a quorum.</summary>
     public void Expect() => _awaitedSince ??= clock.Monotonic;
 
     public void OnHeard()
@@ -69,15 +74,18 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         _patience = backoff.Spread(options.QuorumSilenceMax(0));
     }
 
-    /// <summary>A keep-alive or a question was refused.</summary>
+    /// <summary>Handles the rejection of a keep-alive or a quorum check.</summary>
     public void OnRefused(ErrorCode code)
     {
-        // Somebody leads, and has too much to do: connections to other silos would add to that.
+        // A leader exists but is overloaded. Connecting to other servers would add to its load.
         if (code == ErrorCode.Overloaded)
             OnHeard();
     }
 
-    /// <summary>Somebody is shown what the silo knows itself: it may be old, and nobody would notice.</summary>
+    /// <summary>
+    /// Schedules a quorum check because a caller is reading the server's local state, which could become stale
+    /// unnoticed.
+    /// </summary>
     public void OnOwnStateShown()
     {
         _showsOwnState = true;
@@ -86,11 +94,11 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
 
     public void AskBy(TimeSpan time) => _questionAt = Earlier(_questionAt, time);
 
-    /// <returns>What to ask now.</returns>
+    /// <summary>Creates the next quorum check.</summary>
     public QueryOperation Ask(long id)
     {
         _questionAt = TimeSpan.MaxValue;
-        // A small read that everybody may ask for, whether there is such a session or not.
+        // Every caller is allowed to make this small read, whether or not the session exists.
         _question = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = id, IsQuestion = true };
         Expect();
         return _question;
@@ -98,19 +106,26 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
 
     public bool IsQuestion(QueryOperation query) => query == _question;
 
-    /// <param name="hasStreams">Streams show the silo's own state all the time. Reads say so themselves, each time.</param>
+    /// <summary>Records the response to a quorum check.</summary>
+    /// <param name="hasStreams">
+    /// Whether streams are open. Streams expose the server's local state continuously, whereas each read reports
+    /// itself.
+    /// </param>
     public void OnQuestionAnswered(bool hasStreams)
     {
         _question = null;
         _showsOwnState = hasStreams;
     }
 
-    /// <returns>Why the silo is to be left; null: it reaches a quorum, as far as one can tell.</returns>
+    /// <summary>Checks whether the server has gone too long without a quorum.</summary>
+    /// <returns>
+    /// The reason to drop the link, or <see langword="null"/> if the server appears to have a quorum.
+    /// </returns>
     public string? FindSilence()
     {
         if (clock.Monotonic < SilenceEnd)
             return null;
-        string reason = $"It has reached no quorum for {clock.Monotonic - _awaitedSince}.";
+        string reason = $"The server has not reached a quorum for {clock.Monotonic - _awaitedSince}.";
         link.CutOff(reason);
         return reason;
     }

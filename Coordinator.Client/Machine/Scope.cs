@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// What a request is about, as far as that decides its group: names, prefixes, or a group itself. Valid names: whoever
-/// makes one has checked them.
+/// The names, prefixes or explicit group number that determine a request's group. The code that creates a scope must
+/// validate the names.
 /// </summary>
 internal readonly record struct Scope
 {
@@ -16,22 +16,28 @@ internal readonly record struct Scope
     private Scope(string? name, IReadOnlyList<string>? names, IReadOnlyList<string>? prefixes, int? group) =>
         (_name, _names, _prefixes, _group) = (name, names, prefixes, group);
 
-    /// <summary>The group of a cluster that has but one.</summary>
+    /// <summary>The scope that selects the group of a single-group cluster.</summary>
     public static Scope OnlyGroup => default;
 
     public static Scope Of(string name) => new(name, null, null, null);
 
-    /// <param name="names">At least one, unless there are prefixes.</param>
+    /// <summary>Creates a scope for several names and prefixes.</summary>
+    /// <param name="names">The names. At least one is required unless there are prefixes.</param>
     public static Scope Of(IReadOnlyList<string> names, IReadOnlyList<string>? prefixes = null) =>
         new(null, names, prefixes, null);
 
     public static Scope OfPrefix(string prefix) => new(null, null, [prefix], null);
 
-    /// <summary>The only one, if none is named.</summary>
+    /// <summary>
+    /// Creates a scope for an explicit group, or for the only group if <paramref name="group"/> is
+    /// <see langword="null"/>.
+    /// </summary>
     public static Scope OfGroup(int? group) => new(null, null, null, group);
 
-    /// <summary>Null: there is no one group in which it is.</summary>
-    /// <param name="groups">Of the cluster; at least 1.</param>
+    /// <summary>
+    /// Returns the group of this scope, or <see langword="null"/> if the scope does not map to exactly one group.
+    /// </summary>
+    /// <param name="groups">The number of groups in the cluster, which is at least 1.</param>
     public int? In(int groups)
     {
         if (_name is not null)
@@ -54,18 +60,17 @@ internal readonly record struct Scope
         return found;
     }
 
-    /// <summary>Why it is in no one group.</summary>
+    /// <summary>Returns the error that explains why the scope does not map to exactly one group.</summary>
     public (ErrorCode Code, string Message) Refusal(int groups)
     {
         if (_group is { } group && GroupRules.Check(group, groups) is { } problem)
             return problem;
         if (_name is null && _names is null && _prefixes is null)
-            return (ErrorCode.InvalidRequest, $"The cluster has {groups} groups: say which one, or the namespace, is meant.");
+            return (ErrorCode.InvalidRequest, $"The cluster has {groups} groups. Specify a group or a namespace.");
         string[] texts = [.. _name is null ? [] : new[] { _name }, .. _names ?? [], .. _prefixes ?? []];
         string quoted = string.Join(", ", texts.Distinct().Select(text => $"\"{text}\""));
         return (ErrorCode.SpansGroups,
-            $"The cluster has {groups} groups, and {quoted} is not all in one of them: give what is used together a common "
-            + "namespace, the part before the first '/', such as \"orders/…\".");
+            $"The cluster has {groups} groups, and the request for {quoted} spans more than one of them. Give names that are used together a common " + "namespace (the part before the first '/'), such as \"orders/…\".");
     }
 
     private static bool Agree(int? next, ref int? found)

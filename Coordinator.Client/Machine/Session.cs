@@ -4,24 +4,24 @@ namespace Coordinator.Client.Machine;
 
 internal enum SessionPhase
 {
-    /// <summary>Asked for; the nonce makes repeats safe.</summary>
+    /// <summary>The create request is pending. Its nonce makes retries safe.</summary>
     Opening,
 
-    /// <summary>New requests go here.</summary>
+    /// <summary>The session accepts new requests.</summary>
     Open,
 
-    /// <summary>Kept alive for what it still holds and waits for, and for its keys.</summary>
+    /// <summary>The session is kept alive only for its remaining grants, waits and bound keys.</summary>
     Draining,
 
-    /// <summary>Lost or ended: for good.</summary>
+    /// <summary>The session was lost or ended. This phase is final.</summary>
     Over,
 }
 
-/// <summary>One session of the client. Invariant: a session that is over never becomes alive again.</summary>
+/// <summary>One session of the client. Invariant: a session that has ended never becomes alive again.</summary>
 internal sealed class Session(byte[] nonce, long correlationId)
 {
-    /// <summary>For callers whose request needed it.</summary>
-    public const string LossText = "The session was lost, and with it all that it held.";
+    /// <summary>The error message for requests that needed the lost session.</summary>
+    public const string LossText = "The session was lost, together with all of its grants.";
 
     public long Id { get; set; }
 
@@ -31,12 +31,12 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public RequestWindow Window { get; } = new();
 
-    /// <summary>Of the create request.</summary>
+    /// <summary>The correlation ID of the create request.</summary>
     public long CorrelationId { get; } = correlationId;
 
     /// <summary>
-    /// The first time it was asked for; null before. An answer may belong to that first request, so its life counts
-    /// from there.
+    /// The time at which the create request was first sent, or <see langword="null"/> before that. The lifetime is
+    /// measured from this time, because a response can belong to the first attempt.
     /// </summary>
     public ClientInstant? FirstSent { get; set; }
 
@@ -54,33 +54,46 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public LinkedList<Holding> Holdings { get; } = new();
 
-    /// <summary>Keys may be bound to it, or jobs followed in it. They are to last as long as the client, and so is the session.</summary>
+    /// <summary>
+    /// Whether the session might have bound keys or followed jobs. Those must last as long as the client, so the
+    /// session must too.
+    /// </summary>
     public bool HasKeys { get; set; }
 
-    /// <summary>It was lost here, and the cluster is to end it once all is answered that was still to be said in it.</summary>
+    /// <summary>
+    /// Whether the session was lost locally and must be ended in the cluster after its remaining operations complete.
+    /// </summary>
     public bool IsToBeEnded { get; set; }
 
-    /// <summary>Operations of the session that have no answer yet.</summary>
+    /// <summary>The number of the session's operations that have no response yet.</summary>
     public int OpenOperations { get; set; }
 
-    /// <summary>Tells of holdings that end against their holders' will; from the first grant on.</summary>
+    /// <summary>The stream that reports revoked grants and release requests. It starts with the first grant.</summary>
     public SessionStream? Observer { get; set; }
 
-    /// <summary>The cluster does not tell for now.</summary>
+    /// <summary>Whether the cluster has temporarily rejected the <see cref="Observer"/> stream.</summary>
     public bool IsUnobserved { get; set; }
 
-    /// <summary>What the observer was told last, and the log index that it was so at; null: nothing yet.</summary>
+    /// <summary>
+    /// The latest list of grants from the observer and its log index, or <see langword="null"/> if no list has arrived.
+    /// </summary>
     public (long Index, ILookup<ResourceKey, SessionHolding> Holdings)? Told { get; set; }
 
-    /// <summary>What watches this session's deadline: the client's threads know its type.</summary>
+    /// <summary>
+    /// The monitor of this session's deadline. It is opaque to the machine, and only the client's threads know its
+    /// type.
+    /// </summary>
     public object? Monitor { get; set; }
 
     public bool IsAlive => Phase is SessionPhase.Open or SessionPhase.Draining;
 
-    /// <summary>False: another one has taken over, and nothing is left in this one.</summary>
+    /// <summary>
+    /// Whether the session is still needed. It is not needed after another session has replaced it and it has no grants
+    /// or keys left.
+    /// </summary>
     public bool IsNeeded => this is not { Phase: SessionPhase.Draining, Holdings.Count: 0, HasKeys: false };
 
-    /// <summary>What has been sent so far can't tell whether it still lives: the clocks have parted since.</summary>
+    /// <summary>Whether a keep-alive is needed now, because the clocks diverged after the last one was sent.</summary>
     public bool IsAskedAfterJump => KeepAliveSentAt < Lifetime!.JumpSeenAt;
 
     public Command MakeCreate(string metadata) => new()

@@ -1,15 +1,20 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// How long something is certainly held: <paramref name="validity"/> (its TTL less the drift margin) from the moment
-/// the answered request was sent (rule 13). Counted from the sending, because the cluster may have extended it at any
-/// moment after that; never from the answer. If only the wall clock says that this time is over, it was set, or the machine
-/// was paused with all its clocks: nobody here can tell which, so the cluster is asked. Thread-safe.
+/// The period in which a session, lease or grant is guaranteed to be valid (rule 13). This class is thread-safe.
 /// </summary>
-/// <param name="answerMax">How long the cluster has to answer, from the moment at which somebody saw the jump.</param>
+/// <remarks>
+/// The period lasts for <paramref name="validity"/>, which is the TTL minus the drift margin. It starts when the
+/// confirmed request was sent, not when the response arrived, because the cluster can have processed the request at any
+/// time after it was sent. If only the wall clock shows that the period has ended, either that clock was set or the
+/// machine was paused with its other clocks. The client cannot distinguish these cases, so it checks with the cluster.
+/// </remarks>
+/// <param name="answerMax">
+/// The time that the cluster has to respond, measured from when the jump was first observed.
+/// </param>
 internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, TimeSpan answerMax)
 {
-    // Below this part of the validity two clocks differ because they run at different speeds.
+    // A difference of less than 1/JumpParts of the validity is attributed to clock drift.
     private const int JumpParts = 100;
     private long _jumpSeenAt = TimeSpan.MinValue.Ticks;
 
@@ -17,13 +22,16 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
 
     public TimeSpan Validity => validity;
 
-    /// <summary>When somebody first saw that the wall clock had gone ahead of the monotonic one; the least value: never.</summary>
+    /// <summary>
+    /// The time at which a forward jump of the wall clock was first observed, or <see cref="TimeSpan.MinValue"/> if
+    /// there was none.
+    /// </summary>
     public TimeSpan JumpSeenAt => new(Interlocked.Read(ref _jumpSeenAt));
 
-    /// <summary>For so long it is certain.</summary>
+    /// <summary>Returns the time for which validity is still guaranteed.</summary>
     public TimeSpan Remaining(ClientInstant now) => validity - now.Since(start);
 
-    /// <summary>For so long it may be kept without another answer.</summary>
+    /// <summary>Returns the time until the subject must be considered lost if no further response arrives.</summary>
     public TimeSpan LossDueIn(ClientInstant now)
     {
         TimeSpan remaining = Remaining(now);
@@ -37,23 +45,30 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
 
     public bool IsOver(ClientInstant now) => LossDueIn(now) <= TimeSpan.Zero;
 
-    /// <summary>It may be somebody else's already; the cluster knows.</summary>
+    /// <summary>Returns whether the subject might have expired, which only the cluster can confirm.</summary>
     public bool IsInDoubt(ClientInstant now) => Remaining(now) <= TimeSpan.Zero && !IsOver(now);
 
-    /// <summary>The same from another sending on; what was sent before a jump doesn't explain it.</summary>
+    /// <summary>
+    /// Returns a lifetime that starts at a later send. A request that was sent before a clock jump does not resolve
+    /// that jump.
+    /// </summary>
     public SessionLifetime RenewedAt(ClientInstant sent, TimeSpan newValidity) => new(sent, newValidity, answerMax)
     {
         _jumpSeenAt = sent.Monotonic < JumpSeenAt ? JumpSeenAt.Ticks : TimeSpan.MinValue.Ticks,
     };
 
-    /// <summary>Why it is over, if only the wall clock says so; otherwise null.</summary>
+    /// <summary>
+    /// Describes the jump of the wall clock if the monotonic deadline has not passed. Otherwise returns
+    /// <see langword="null"/>.
+    /// </summary>
     public string? DescribeJump(ClientInstant now) => now.Monotonic - start.Monotonic >= validity || !SeesJump(now)
         ? null
-        : $"The wall clock went ahead by {Ahead(now)}: it was set, or the machine was paused.";
+        : $"The wall clock jumped forward by {Ahead(now)}, because it was set or the machine was paused.";
 
-    /// <param name="usually">The reason, unless only the wall clock says that it is over.</param>
+    /// <summary>Returns the reason why the lifetime has ended.</summary>
+    /// <param name="usually">The reason to return unless only the wall clock has passed the deadline.</param>
     public string WhyOver(ClientInstant now, string usually) =>
-        DescribeJump(now) is { } jump ? $"{jump} The cluster did not answer within {answerMax}." : usually;
+        DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {answerMax}." : usually;
 
     private bool SeesJump(ClientInstant now)
     {

@@ -1,14 +1,17 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>The client's sessions that are not over, oldest first. There are several only if one has reached its limit of locks.</summary>
+/// <summary>
+/// The client's sessions that have not ended, oldest first. There are several only if a session has reached its limit
+/// of locks.
+/// </summary>
 internal sealed class SessionList(MachineOptions options)
 {
     private readonly List<Session> _sessions = [];
 
-    /// <summary>Where new requests go: the last one, or null.</summary>
+    /// <summary>The session that new requests use, or <see langword="null"/> if there is none.</summary>
     public Session? Current { get; private set; }
 
-    /// <summary>Of a client that has one session for all of its life.</summary>
+    /// <summary>Whether a single-session client has lost its session.</summary>
     public bool IsOnlyOneLost { get; private set; }
 
     public bool IsAnyAlive => _sessions.Exists(session => session.IsAlive);
@@ -23,7 +26,7 @@ internal sealed class SessionList(MachineOptions options)
 
     public Session? Find(Predicate<Session> isWanted) => _sessions.Find(isWanted);
 
-    /// <summary>A new one, to be opened, in the place of one that was not.</summary>
+    /// <summary>Adds a new session to be opened, replacing a current session that was never opened.</summary>
     public Session Begin(long correlationId)
     {
         if (Current is { } unopened)
@@ -33,15 +36,18 @@ internal sealed class SessionList(MachineOptions options)
         return Current;
     }
 
-    /// <summary>The next one takes over; what this one holds and waits for stays in it.</summary>
+    /// <summary>Stops using the current session for new requests. Its grants and waits remain in it.</summary>
     public void DrainCurrent()
     {
         Current!.Phase = SessionPhase.Draining;
         Current = null;
     }
 
-    /// <summary>One that was only full still serves for all but another holding.</summary>
-    /// <returns>Whether there is one.</returns>
+    /// <summary>
+    /// Makes the latest draining session current again. A full session can still serve every request except another
+    /// grant.
+    /// </summary>
+    /// <returns>Whether such a session exists.</returns>
     public bool ReturnToFormer()
     {
         Current = _sessions.FindLast(former => former.Phase == SessionPhase.Draining);

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Brings items of streams to their consumers. One that falls behind costs neither memory here nor anything at the silo: the watch is
-/// abandoned, and taken up again when it has caught up.
+/// Delivers stream items to their consumers. If a consumer falls behind, its watch is suspended until it catches up, so
+/// that it uses no extra client memory or server resources.
 /// </summary>
 internal sealed class StreamDelivery(MachineOptions options, EffectList effects, Callers callers, OpenOperations open)
 {
@@ -26,12 +26,12 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
         _paused.Add(stream);
     }
 
-    /// <summary>The consumer is done with items that were delivered to it.</summary>
+    /// <summary>Records that the consumer has finished processing delivered items.</summary>
     public void OnTaken(StreamOperation stream, int items, long bytes)
     {
         stream.WaitingItems -= items;
         stream.WaitingBytes -= bytes;
-        // Well below the limit: each time that a watch is taken up costs the silo a look into its history.
+        // Resume only well below the limit, because each resume makes the server search its history.
         if (stream.IsPaused && stream.WaitingItems <= options.StreamItemsMax / 4
             && stream.WaitingBytes <= options.StreamBytesMax / 4)
         {
@@ -40,7 +40,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
         }
     }
 
-    /// <summary>Nobody consumes it any more.</summary>
+    /// <summary>Ends a stream whose consumer has left.</summary>
     public void Withdraw(StreamOperation stream)
     {
         if (stream.IsPaused)
@@ -50,7 +50,8 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
     }
 
     /// <summary>
-    /// Another cluster answers. What came between a stream's position and that cluster's beginning, nobody can tell: whoever watches reads anew.
+    /// Ends all streams that have a position, because a different cluster is responding. The changes between that
+    /// position and the start of the new cluster are unknown, so consumers must read the data again.
     /// </summary>
     public void EndForeign()
     {
@@ -61,7 +62,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
             else
                 open.Close(stream);
             callers.Complete(stream, new Completion.StreamEnded(
-                ErrorCode.Compacted, "Another cluster answers at this address now, which doesn't know the watch's revisions: read anew.", 0));
+                ErrorCode.Compacted, "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
         }
     }
 

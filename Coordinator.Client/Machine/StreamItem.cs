@@ -2,21 +2,26 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>One thing that a stream tells its consumer. All cases are here.</summary>
-/// <param name="Bytes">About what it takes while it waits to be taken.</param>
+/// <summary>An item that a stream delivers to its consumer. The nested records are the only cases.</summary>
+/// <param name="Bytes">The approximate memory that the item uses while it is buffered.</param>
 internal abstract record StreamItem(long Bytes)
 {
-    // Of an item and of each event, beyond the bytes that came: objects, references, counters.
+    // The estimated memory overhead of an item or event for objects, references and counters.
     private const int OverheadBytes = 128;
 
-    /// <summary>Everything that one revision changed among the watched keys; no events: a progress mark.</summary>
+    /// <summary>
+    /// All changes that one revision made to the watched keys. An item without events is a progress notification.
+    /// </summary>
     public sealed record Revision(long Number, IReadOnlyList<ConfigEvent> Events) : StreamItem(SizeOf(Events));
 
     public sealed record Election(ElectionState State) : StreamItem(OverheadBytes + State.CalculateSize());
 
     public sealed record Session(SessionNotices Notices) : StreamItem(OverheadBytes + Notices.CalculateSize());
 
-    /// <param name="Lost">Names of those that the session follows no more, as its owner may not run them now.</param>
+    /// <summary>Changes to the jobs that a session follows.</summary>
+    /// <param name="Lost">
+    /// The names of the jobs that the session no longer follows, because its owner is no longer allowed to run them.
+    /// </param>
     public sealed record Jobs(IReadOnlyList<JobInfo> Changed, IReadOnlyList<string> Lost)
         : StreamItem(OverheadBytes + Changed.Sum(job => job.CalculateSize()) + Lost.Sum(name => OverheadBytes + (2 * name.Length)));
 

@@ -3,38 +3,40 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Something that is told of again and again, until its caller leaves or the cluster says that it can't be told any
-/// longer. Invariant: what was delivered moves the position, and whatever connection or silo comes next is asked from
-/// there; so nothing is missing and nothing comes twice.
+/// A subscription that continues until its caller leaves or the cluster ends it. Invariant: each delivered item
+/// advances the position, and every new connection resumes from there, so no item is lost or duplicated.
 /// </summary>
 internal abstract class StreamOperation : Operation
 {
-    /// <summary>A watcher may hear nothing for days.</summary>
+    /// <summary>Always <see langword="false"/>, because a watch can be idle for days.</summary>
     public override bool IsAnsweredSoon => false;
 
-    /// <summary>The cluster has served it.</summary>
+    /// <summary>Whether the cluster has sent at least one page.</summary>
     public bool HasBegun { get; set; }
 
-    /// <summary>Delivered and not yet taken by the consumer.</summary>
+    /// <summary>The number of delivered items that the consumer has not taken yet.</summary>
     public int WaitingItems { get; set; }
 
-    /// <inheritdoc cref="WaitingItems"/>
+    /// <summary>The size of the delivered items that the consumer has not taken yet.</summary>
     public long WaitingBytes { get; set; }
 
-    /// <summary>Not on the wire until the consumer has caught up.</summary>
+    /// <summary>Whether the stream is suspended until the consumer catches up.</summary>
     public bool IsPaused { get; set; }
 
-    /// <summary>It stands at a position, which means nothing in another cluster.</summary>
+    /// <summary>Whether the stream has a position, which would be meaningless in another cluster.</summary>
     public virtual bool HasPosition => false;
 
-    /// <summary>What to ask for from here on; what was received by half is forgotten, and asked for again.</summary>
+    /// <summary>
+    /// Returns the request that resumes the stream at its position. A partially received item is discarded and
+    /// requested again.
+    /// </summary>
     public abstract Watch Resume();
 
-    /// <summary>What a page without an error says that is new, in order; moves the position past it.</summary>
+    /// <summary>Returns the new items of a successful page in order, and advances the position past them.</summary>
     public abstract IReadOnlyList<StreamItem> Take(WatchPage page);
 }
 
-/// <summary>The leader of an election, whenever it is another or has proclaimed.</summary>
+/// <summary>Streams the leader of an election whenever the leader changes or proclaims a value.</summary>
 internal sealed class ElectionStream(string name) : StreamOperation
 {
     private ElectionState? _seen;
@@ -52,14 +54,17 @@ internal sealed class ElectionStream(string name) : StreamOperation
 }
 
 /// <summary>
-/// All that a session holds, whenever something ends or is asked back. Taken up again on another connection it is told
-/// anew: the list is small, and whoever keeps a copy of it can check that copy.
+/// Streams all grants of a session whenever one ends or its release is requested. The server resends the list on each
+/// new connection, because the list is small and lets the client verify its own state.
 /// </summary>
 internal sealed class SessionStream(long sessionId) : StreamOperation
 {
     private long _notice;
 
-    /// <summary>The session whose holdings the machine itself compares with what is told; otherwise null.</summary>
+    /// <summary>
+    /// The session whose grants the machine compares with each list, or <see langword="null"/> if the stream has an
+    /// external consumer.
+    /// </summary>
     public Session? Session { get; init; }
 
     public override Watch Resume() => new() { Session = new ObserveSession { SessionId = sessionId } };
@@ -73,7 +78,7 @@ internal sealed class SessionStream(long sessionId) : StreamOperation
     }
 }
 
-/// <summary>The jobs that a session follows, whenever one of them has changed.</summary>
+/// <summary>Streams the jobs that a session follows whenever one of them changes.</summary>
 internal sealed class JobStream(long sessionId) : StreamOperation
 {
     private long _seen;

@@ -1,20 +1,21 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>What can be in a <see cref="TimerHeap{T}"/>, which alone sets <see cref="Due"/> and <see cref="HeapIndex"/>.</summary>
+/// <summary>
+/// An item of a <see cref="TimerHeap{T}"/>. Only the heap sets <see cref="Due"/> and <see cref="HeapIndex"/>.
+/// </summary>
 internal interface ITimed
 {
     long Id { get; }
 
     TimeSpan Due { get; set; }
 
-    /// <summary>-1: in none.</summary>
+    /// <summary>The item's index in the heap, or -1 if it is not in a heap.</summary>
     int HeapIndex { get; set; }
 }
 
 /// <summary>
-/// Things by the moment at which they want to be looked at, the earliest first; equal moments by id, so that the
-/// order never depends on chance. Invariant: <see cref="ITimed.HeapIndex"/> is the item's place, or -1. Whatever there are of
-/// them, a look at what is due costs next to nothing.
+/// A min-heap of items ordered by due time, with ties broken by ID so that the order is deterministic. Checking for a
+/// due item takes constant time. Invariant: <see cref="ITimed.HeapIndex"/> is the item's index, or -1.
 /// </summary>
 internal sealed class TimerHeap<T> where T : class, ITimed
 {
@@ -24,10 +25,13 @@ internal sealed class TimerHeap<T> where T : class, ITimed
 
     public TimeSpan NextDue => _heap.Count == 0 ? TimeSpan.MaxValue : _heap[0].Due;
 
-    /// <summary>All of them as they are now, by id.</summary>
+    /// <summary>Returns a snapshot of the items, ordered by ID.</summary>
     public T[] ToArray() => [.. _heap.OrderBy(item => item.Id)];
 
-    /// <summary>Puts <paramref name="item"/> in its place, or takes it out if that is <see cref="TimeSpan.MaxValue"/>.</summary>
+    /// <summary>
+    /// Adds or reschedules <paramref name="item"/>, or removes it if <paramref name="due"/> is
+    /// <see cref="TimeSpan.MaxValue"/>.
+    /// </summary>
     public void Arm(T item, TimeSpan due)
     {
         if (due == TimeSpan.MaxValue)
@@ -58,7 +62,7 @@ internal sealed class TimerHeap<T> where T : class, ITimed
         Settle(last);
     }
 
-    /// <summary>Takes out the earliest item if it is due.</summary>
+    /// <summary>Removes and returns the earliest item if it is due.</summary>
     public T? TakeDue(TimeSpan now)
     {
         if (_heap.Count == 0 || _heap[0].Due > now)

@@ -1,26 +1,29 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Locks that the session goes on holding though their handles were released. Invariant: a bounded number, which falls when the cluster
-/// has no room for more, and grows again with time.
+/// The cached locks that the session still holds after their handles were released. Invariant: their number is bounded.
+/// The bound shrinks when the cluster has no capacity for more grants and recovers over time.
 /// </summary>
 internal sealed class UnusedHoldings(MachineClock clock)
 {
     private const int CountMax = 256;
 
-    // After a refusal, one more is kept again each time that so much has passed without another.
+    // After a rejection, the bound grows by one for each such interval without another rejection.
     private static readonly TimeSpan RoomGrowsAfter = TimeSpan.FromSeconds(10);
 
-    // The one that was released last is last.
+    // Ordered from least to most recently released.
     private readonly LinkedList<Holding> _holdings = new();
     private int _maxThen = CountMax;
 
-    /// <summary>When some were last given back for want of room; the least value: never.</summary>
+    /// <summary>
+    /// The time at which locks were last released to free capacity, or <see cref="TimeSpan.MinValue"/> if that never
+    /// happened.
+    /// </summary>
     public TimeSpan RoomMadeAt { get; private set; } = TimeSpan.MinValue;
 
     public bool HasRoom => Max > 0;
 
-    /// <summary>The one to give back, as there are too many; null: there aren't.</summary>
+    /// <summary>The oldest cached lock if the cache exceeds its bound, or <see langword="null"/> otherwise.</summary>
     public Holding? Surplus => _holdings.Count > Max ? _holdings.First!.Value : null;
 
     private int Max => RoomMadeAt == TimeSpan.MinValue
@@ -29,7 +32,7 @@ internal sealed class UnusedHoldings(MachineClock clock)
 
     public void Add(Holding holding) => holding.Unused = _holdings.AddLast(holding);
 
-    /// <summary>It is used again, or over.</summary>
+    /// <summary>Removes a lock that is in use again or has ended.</summary>
     public void Remove(Holding holding)
     {
         if (holding.Unused is not { } place)
@@ -38,8 +41,8 @@ internal sealed class UnusedHoldings(MachineClock clock)
         holding.Unused = null;
     }
 
-    /// <summary>For a while fewer are kept.</summary>
-    /// <returns>All that there are, to be given back.</returns>
+    /// <summary>Temporarily lowers the bound.</summary>
+    /// <returns>All cached locks, which the caller must release.</returns>
     public Holding[] MakeRoom()
     {
         if (_holdings.Count == 0)

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
 
-/// <summary>By a client's connection, in its name.</summary>
+/// <summary>A rollout store that uses a client's connection and identity.</summary>
 internal sealed class ClientReleaseStore(CoordinatorConfiguration configuration) : IReleaseStore
 {
     public string Name => configuration.ClientName;

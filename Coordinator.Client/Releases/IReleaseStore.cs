@@ -2,20 +2,25 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
 
-/// <summary>What a release needs of the cluster, with the rights of whoever releases: a client's connection, or a silo that was asked over HTTP.</summary>
+/// <summary>
+/// The cluster operations that a rollout needs, performed with the permissions of its initiator. It is implemented by a
+/// client connection and by a server that handles an HTTP request.
+/// </summary>
 internal interface IReleaseStore
 {
-    /// <summary>Who releases, for a person.</summary>
+    /// <summary>The display name of the initiator.</summary>
     string Name { get; }
 
     Task<int> CountGroupsAsync(CancellationToken cancellationToken);
 
-    /// <returns>Null: there is no such key.</returns>
+    /// <summary>Reads a key.</summary>
+    /// <returns>The entry, or <see langword="null"/> if the key does not exist.</returns>
     Task<ConfigEntry?> GetAsync(string key, CancellationToken cancellationToken);
 
     Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken);
 
-    /// <returns>The revision after it; null: a check did not hold, and nothing was done.</returns>
+    /// <summary>Executes a transaction.</summary>
+    /// <returns>The resulting revision, or <see langword="null"/> if a check failed and nothing was changed.</returns>
     Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken);
 
     Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken);

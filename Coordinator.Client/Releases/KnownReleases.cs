@@ -3,42 +3,55 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Releases;
 
 /// <summary>
-/// The releases that may have a part in an application's settings, and which of them are live for an instance with its labels. Not thread-safe.
+/// Tracks the rollouts that can affect an application's settings, and determines which are active for an instance with
+/// the given labels. This class is not thread-safe.
 /// </summary>
 internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
 {
     private readonly Dictionary<string, (ConfigEntry Entry, StoredRelease Release)> _releases = new(StringComparer.Ordinal);
 
-    // All that became of releases up to this revision is known.
+    // All changes to rollouts up to this revision are known.
     private long _revision;
 
-    /// <summary>For a start without the service: those that are live for some instances, whichever they are.</summary>
+    /// <summary>
+    /// The rollouts that are active for any label, which are saved for a startup without the cluster.
+    /// </summary>
     public IEnumerable<ConfigEntry> Entries => _releases.Values.Where(one => one.Release.State == ReleaseState.Out)
         .Select(one => one.Entry).OrderBy(entry => entry.Key, StringComparer.Ordinal);
 
-    /// <summary>What this instance is asked to look at.</summary>
+    /// <summary>The drafts that this instance must validate.</summary>
     public IEnumerable<StoredRelease> Drafts => _releases.Values.Select(one => one.Release).Where(release => release.State == ReleaseState.Checking);
 
-    /// <summary>The revision by which the latest one has become live for all; 0: none has.</summary>
+    /// <summary>
+    /// The revision of the latest rollout that was published to all instances, or 0 if there is none.
+    /// </summary>
     public long LastPublished => _releases.Values.Where(one => one.Release.State == ReleaseState.Published).Select(one => one.Entry.ModifyRevision).DefaultIfEmpty().Max();
 
     /// <summary>
-    /// Whether a release that is live for this instance may have ended before its settings came to be. Settings and releases come by two watches, and either
-    /// may be late. On top of later settings, a release that has ended would hide a part of the next one.
+    /// Returns whether a rollout that is active for this instance might have ended before the settings' revision.
+    /// Settings and rollouts arrive through separate watches, and either can lag. Applied over newer settings, an ended
+    /// rollout would mask part of the next one.
     /// </summary>
-    /// <param name="revision">That the settings are of.</param>
+    /// <param name="revision">The revision of the settings.</param>
     public bool IsBehind(long revision) => _revision < revision && LiveAt(revision).Count > 0;
 
     /// <summary>
-    /// Whether a release has come out or ended after the settings came to be, so that changes which were made before that may still be on their way. A new
-    /// release was not meant for the settings without them; and without one that was published, the instance would go back behind it.
+    /// Returns whether a rollout started or ended after the settings' revision, so that earlier changes to the settings
+    /// might still be in transit. A new rollout was not designed for settings without those changes, and an instance
+    /// without a published rollout's changes would regress.
     /// </summary>
-    /// <param name="revision">That the settings are of.</param>
-    /// <param name="isForOthersToo">Also without a label it counts that one has come out, as instances that share a copy start with it.</param>
+    /// <param name="revision">The revision of the settings.</param>
+    /// <param name="isForOthersToo">
+    /// Whether a started rollout also counts for an instance without labels, because other instances start from its
+    /// saved copy.
+    /// </param>
     public bool IsAhead(long revision, bool isForOthersToo) => _releases.Values.Any(one => one.Entry.ModifyRevision > revision
         && (labels.Count > 0 ? one.Release.State != ReleaseState.Checking : isForOthersToo && one.Release.State == ReleaseState.Out));
 
-    /// <summary>For a copy of the settings of that revision, whose reader takes them for those of the same.</summary>
+    /// <summary>
+    /// Returns the rollouts to save with a copy of the settings at <paramref name="revision"/>. The reader of the copy
+    /// assumes that both have the same revision.
+    /// </summary>
     public IReadOnlyList<ConfigEntry> EntriesAt(long revision) => IsBehind(revision) ? [] : [.. Entries];
 
     public void Replace(ConfigSnapshot snapshot)
@@ -49,7 +62,9 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
             Put(entry);
     }
 
-    /// <summary>With what was read beside the watch, unless that has come further meanwhile.</summary>
+    /// <summary>
+    /// Applies a snapshot that was read separately from the watch, unless the watch is already further ahead.
+    /// </summary>
     public void CatchUp(ConfigSnapshot snapshot)
     {
         if (snapshot.Revision > _revision)
@@ -71,10 +86,10 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     }
 
     /// <summary>
-    /// What this instance has before the others. One that has just become live for all counts until the settings themselves have come:
-    /// otherwise the instance would have the former ones for a moment.
+    /// Returns the rollouts that this instance receives ahead of other instances. A just-published rollout is included
+    /// until the settings themselves arrive, so that the instance does not briefly revert to the old values.
     /// </summary>
-    /// <param name="revision">That the settings are of.</param>
+    /// <param name="revision">The revision of the settings.</param>
     public IReadOnlyList<LiveRelease> LiveAt(long revision) =>
     [
         .. _releases.Values.Where(one => one.Release.First is { } first && labels.Contains(first)
@@ -92,8 +107,9 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     private bool IsHere(StoredChange change) => change.Key.StartsWith(prefix, StringComparison.Ordinal) && ResourceName.Problem(change.Key) is null;
 }
 
-/// <param name="Key">Where it is stored.</param>
-/// <param name="Revision">That has put it out, or published it.</param>
+/// <summary>A rollout that is active for this instance.</summary>
+/// <param name="Key">The key that stores the rollout.</param>
+/// <param name="Revision">The revision that started or published the rollout.</param>
 internal sealed record LiveRelease(string Key, StoredRelease Release, long Revision)
 {
     public string Id => Release.Id;

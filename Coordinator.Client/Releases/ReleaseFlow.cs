@@ -2,49 +2,67 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
 
-/// <summary>
-/// Changes settings so that those who run with them have a say. Invariants: nothing is live before all who follow the settings have said that they could
-/// run with it, unless the caller does without; it becomes live for all by one transaction, once; and what somebody else has changed meanwhile is neither
-/// overwritten nor taken back. Each step can be repeated, and anybody who may write the settings can take the next one.
-/// </summary>
-/// <param name="newId">Null: ids are random.</param>
+/// <summary>Rolls out changes to settings after the instances that use them have validated them.</summary>
+/// <remarks>
+/// Invariants: no change becomes active until all instances that follow the settings have accepted it, unless the
+/// caller skips validation. One transaction publishes the change to all instances, exactly once. Concurrent changes by
+/// other writers are never overwritten or reverted. Each step can be retried, and any caller that is allowed to write
+/// the settings can perform the next step.
+/// </remarks>
+/// <param name="newId">Generates rollout IDs. If <see langword="null"/>, the IDs are random.</param>
 internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<string>? newId = null)
 {
-    /// <summary>Each takes a check and a step, and the release itself too.</summary>
+    /// <summary>
+    /// The maximum number of changes. Each change needs one check and one step in a transaction, as does the rollout
+    /// record itself.
+    /// </summary>
     public const int ChangesMax = (Limits.TransactionOperationsMax / 2) - 1;
 
-    /// <summary>With room for the names and for what a silo adds.</summary>
+    /// <summary>
+    /// The maximum size of a stored rollout, which leaves room for names and for data that the server adds.
+    /// </summary>
     private const int StoredBytesMax = Limits.ValueBytesMax - 1024;
     private const int RequestBytesMax = Limits.RequestBytesMax - (128 * 1024);
 
     private const int DropTriesMax = 100;
 
-    /// <summary>A leader's silo that has been told for so long knows of everybody.</summary>
+    /// <summary>After collecting reports for this long, the leader's server knows all instances.</summary>
     private static readonly TimeSpan AllKnownAfter = TimeSpan.FromSeconds(15);
 
-    /// <summary>Before that whoever lives answers a new draft within this time, or within most of a shorter patience.</summary>
+    /// <summary>
+    /// Until all instances are known, the time to wait for live instances to respond to a draft. A shorter timeout
+    /// reduces it to three quarters of that timeout.
+    /// </summary>
     private static readonly TimeSpan AnswersWithin = TimeSpan.FromSeconds(3);
 
-    /// <summary>Who has just started may not have reported yet.</summary>
+    /// <summary>The minimum wait for instances that have just started and have not reported yet.</summary>
     private static readonly TimeSpan NewOnesWithin = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>So that not only the first one to refuse is named.</summary>
+    /// <summary>
+    /// The time to wait for more rejections after the first, so that the error names more than one instance.
+    /// </summary>
     private static readonly TimeSpan MoreRefusalsWithin = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whoever has put it is gone.</summary>
+    /// <summary>The age after which a draft is considered abandoned by its author.</summary>
     private static readonly TimeSpan CheckKeptMax = TimeSpan.FromMinutes(10);
 
-    /// <param name="first">The label of the instances for which it is live before all others; null: at once for all.</param>
-    /// <param name="patience">For the answers of those who are to check it; null: nobody is asked.</param>
+    /// <summary>Validates changes and then starts or publishes their rollout.</summary>
+    /// <param name="first">
+    /// The label of the instances that receive the changes first, or <see langword="null"/> to publish them to all
+    /// instances immediately.
+    /// </param>
+    /// <param name="patience">
+    /// The time that instances have to validate the changes, or <see langword="null"/> to skip validation.
+    /// </param>
     public async Task<StoredRelease> BeginAsync(
         string prefix, IReadOnlyList<StoredChange> changes, string? first, TimeSpan? patience, CancellationToken cancellationToken)
     {
         if (changes.Count > ChangesMax)
         {
             throw Refusal.Of(ErrorCode.TooManyOperations,
-                $"A release has up to {ChangesMax} changes, as all of them become live at once; these are {changes.Count}. Release them in parts, or put some into one JSON value.");
+                $"The rollout has {changes.Count} changes, but at most {ChangesMax} can be applied atomically. Split the rollout, or combine settings into one JSON value.");
         }
         StoredRelease release = new()
         {
@@ -55,7 +73,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             At = time.GetUtcNow(),
             Changes = changes,
         };
-        // The settings are so already. Whoever releases the same once more has what he wants.
+        // The settings already have these values, so repeating a rollout succeeds.
         if (changes.Count == 0)
             return release with { State = ReleaseState.Published };
         CheckSize(release);
@@ -63,8 +81,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         string key = StoredRelease.KeyOf(folder, prefix);
         long revision = await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         if (patience is { } limit && !await CheckAsync(folder, release, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false))
-            throw Refusal.Of(ErrorCode.ReleaseNotChecked, $"No instance that could check them follows the settings below \"{prefix}\". Nothing was released.");
-        // The check takes seconds, in which others may have released theirs.
+            throw Refusal.Of(ErrorCode.ReleaseNotChecked, $"No instance that can validate the settings under \"{prefix}\" is following them. Nothing was rolled out.");
+        // Validation takes seconds, during which other rollouts might have started.
         if (patience is not null)
             await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         return first is null
@@ -72,9 +90,9 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             : await PutOutAsync(folder, release with { State = ReleaseState.Out }, revision, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Only asks those who would run with the changes.</summary>
-    /// <returns>False: there is nobody.</returns>
-    /// <exception cref="ReleaseRefusedException">One of them can't.</exception>
+    /// <summary>Has the affected instances validate the changes without applying them.</summary>
+    /// <returns><see langword="false"/> if no instance is affected.</returns>
+    /// <exception cref="ReleaseRefusedException">An instance rejected the changes.</exception>
     public async Task<bool> TryAsync(string prefix, IReadOnlyList<StoredChange> changes, TimeSpan patience, CancellationToken cancellationToken)
     {
         StoredRelease draft = new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = changes };
@@ -82,7 +100,10 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         return await CheckAsync(folder, draft, patience, atLeast: TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <returns>With the revision that has last changed it; null: there is none.</returns>
+    /// <summary>Finds the rollout of a prefix.</summary>
+    /// <returns>
+    /// The rollout and the revision that last changed it, or <see langword="null"/> if there is none.
+    /// </returns>
     public async Task<(StoredRelease Release, long Revision)?> FindAsync(string prefix, CancellationToken cancellationToken)
     {
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
@@ -92,7 +113,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 : null;
     }
 
-    /// <summary>Those of the prefix and of all that begin with it.</summary>
+    /// <summary>Lists the rollouts whose prefixes start with <paramref name="prefix"/>.</summary>
     public async Task<IReadOnlyList<StoredRelease>> ListAsync(string prefix, CancellationToken cancellationToken)
     {
         int groups = await store.CountGroupsAsync(cancellationToken).ConfigureAwait(false);
@@ -106,8 +127,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         return [.. entries.Select(StoredRelease.Read).OfType<StoredRelease>().Where(release => release.State != ReleaseState.Checking)];
     }
 
-    /// <summary>Makes it live for all. One that is already stays as it is.</summary>
-    /// <param name="id">Null: whichever there is.</param>
+    /// <summary>Publishes a rollout to all instances. An already published rollout is not changed.</summary>
+    /// <param name="id">The ID of the rollout, or <see langword="null"/> for the prefix's current rollout.</param>
     public async Task<StoredRelease> PublishAsync(string prefix, string? id, CancellationToken cancellationToken)
     {
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
@@ -121,13 +142,13 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     }
 
     /// <summary>
-    /// Takes it back: what was published becomes what it was before, but for what somebody else has changed since. One that was dropped
-    /// stays as it is.
+    /// Drops a rollout. Published settings are restored to their previous values, unless another writer has changed
+    /// them since. An already dropped rollout is not changed.
     /// </summary>
-    /// <param name="id">Null: whichever there is.</param>
-    /// <param name="reason">For those who look at it later.</param>
-    /// <param name="isPublishedToo">False: one that is live for all stays.</param>
-    /// <returns>With the keys that were left alone.</returns>
+    /// <param name="id">The ID of the rollout, or <see langword="null"/> for the prefix's current rollout.</param>
+    /// <param name="reason">The reason to record with the rollout.</param>
+    /// <param name="isPublishedToo">Whether to also revert a rollout that is already published.</param>
+    /// <returns>The rollout and the keys that were not restored.</returns>
     public async Task<(StoredRelease Release, IReadOnlyList<string> Kept)> DropAsync(
         string prefix, string? id, string? reason, bool isPublishedToo, CancellationToken cancellationToken)
     {
@@ -144,7 +165,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 foreach (StoredChange change in release.Changes)
                 {
                     ConfigEntry? now = await store.GetAsync(change.Key, cancellationToken).ConfigureAwait(false);
-                    // The release was stored by the revision that made it live.
+                    // The same revision stored the rollout and published its settings.
                     if (change.After is null ? now is null : now?.ModifyRevision == revision)
                         restored.Add(change);
                 }
@@ -155,11 +176,11 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             if (await store.ExecuteAsync(checks, [ToStep(key, dropped), .. restored.Select(change => change.ToRestore())], cancellationToken).ConfigureAwait(false) is not null)
                 return (dropped, release.State == ReleaseState.Published ? [.. release.Changes.Except(restored).Select(change => change.Key)] : []);
         }
-        throw Refusal.Of(ErrorCode.ConditionFailed, $"Others change the settings below \"{prefix}\" all the time. Drop the release when nobody does.");
+        throw Refusal.Of(ErrorCode.ConditionFailed, $"The rollout could not be dropped because other writers keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
-    /// <summary>Ends when all for whom it is live run with it, and are well.</summary>
-    /// <exception cref="CoordinatorException">It was dropped.</exception>
+    /// <summary>Waits until all targeted instances have applied the rollout and are healthy.</summary>
+    /// <exception cref="CoordinatorException">The rollout was dropped.</exception>
     public async Task WaitUntilAdoptedAsync(string prefix, string id, CancellationToken cancellationToken)
     {
         long looked = time.GetTimestamp();
@@ -170,8 +191,11 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         }
     }
 
-    /// <summary>To sum up thousands of instances takes a silo some time, and it has other work to do.</summary>
-    /// <param name="looked">When it was asked last.</param>
+    /// <summary>
+    /// Waits between polls in proportion to the duration of the last poll, because summarizing thousands of instances
+    /// is expensive for a server.
+    /// </summary>
+    /// <param name="looked">The timestamp at which the last poll started.</param>
     private Task PauseAsync(long looked, CancellationToken cancellationToken) =>
         Task.Delay(time.GetElapsedTime(looked) * 4 is var pause && pause > LookInterval ? pause : LookInterval, time, cancellationToken);
 
@@ -184,14 +208,15 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 throw WasDropped(release);
             InstanceReports reports = await store.FindInstancesAsync(new FindInstances { Prefix = prefix }, cancellationToken).ConfigureAwait(false);
             List<InstanceSummary> concerned = [.. reports.Summaries.Where(release.Concerns)];
-            // Those that try it report every second, all others as they are told.
+            // Instances that are trying a rollout report every second. All others report at the interval that the
+            // server specifies.
             if (release.State == ReleaseState.Published)
                 return reports.GatheredMs > reports.NextMs + 1000 && concerned.TrueForAll(instances => instances.Revision >= revision);
             concerned.RemoveAll(instances => !instances.Labels.Contains(release.First));
             return reports.GatheredMs >= AnswersWithin.TotalMilliseconds && concerned.Count > 0
                 && concerned.TrueForAll(instances => instances.Releases.Any(one => one is { OnTrial: false, Problem: "" } && one.Id == release.Id));
         }
-        // While the cluster is away nobody can tell.
+        // Adoption cannot be determined while the cluster is unavailable.
         catch (TimeoutException)
         {
             return false;
@@ -203,7 +228,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private static Step ToStep(string key, StoredRelease release) => Step.Put(key, release.ToBytes(), "application/json");
 
     private static CoordinatorException WasDropped(StoredRelease release) =>
-        Refusal.Of(ErrorCode.ReleaseRefused, $"The release {release.Id} of settings below \"{release.Prefix}\" was dropped: {release.Reason}");
+        Refusal.Of(ErrorCode.ReleaseRefused, $"Rollout {release.Id} of the settings under \"{release.Prefix}\" was dropped: {release.Reason}");
 
     private static void CheckSize(StoredRelease release)
     {
@@ -211,7 +236,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         if (stored > StoredBytesMax || stored + release.Changes.Sum(change => change.After?.ToBytes().Length ?? 0) > RequestBytesMax)
         {
             throw Refusal.Of(ErrorCode.RequestTooLarge,
-                $"The changed settings are too large for one release, which keeps each as it was and as it is to be: {stored} bytes. Release them in parts.");
+                $"The rollout is too large ({stored} bytes, including the old and new value of each setting). Split it into smaller rollouts.");
         }
     }
 
@@ -219,29 +244,29 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     {
         int groups = await store.CountGroupsAsync(cancellationToken).ConfigureAwait(false);
         return ReleaseNames.FolderOf(prefix, groups)
-            ?? throw Refusal.Of(ErrorCode.SpansGroups, $"Names that begin with \"{prefix}\" are in several groups: let it hold their whole first part, with its '/'.");
+            ?? throw Refusal.Of(ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
     }
 
     private async Task<(StoredRelease Release, long Revision)> GetAsync(string prefix, string? id, CancellationToken cancellationToken) =>
         await FindAsync(prefix, cancellationToken).ConfigureAwait(false) is { } found && (id is null || found.Release.Id == id)
             ? found
             : throw Refusal.Of(ErrorCode.ReleaseNotFound, id is null
-                ? $"There is no release of settings below \"{prefix}\"."
-                : $"There is no release {id} of settings below \"{prefix}\" any more: a later one has taken its place.");
+                ? $"No rollout exists for the settings under \"{prefix}\"."
+                : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
 
-    /// <summary>Makes it live for the instances with its label.</summary>
+    /// <summary>Activates the rollout for the instances that have its label.</summary>
     private async Task<StoredRelease> PutOutAsync(string folder, StoredRelease release, long revision, CancellationToken cancellationToken)
     {
         string key = StoredRelease.KeyOf(folder, release.Prefix);
         if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, release)], cancellationToken).ConfigureAwait(false) is null)
         {
             throw await FindChangedAsync(release, cancellationToken).ConfigureAwait(false) is { Count: > 0 } changed
-                ? Refusal.Of(ErrorCode.ConditionFailed, $"Somebody has changed {string.Join(", ", changed)} meanwhile. Nothing was released.")
-                : Refusal.Of(ErrorCode.ReleaseInProgress, $"Somebody else has just released settings below \"{release.Prefix}\".");
+                ? Refusal.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
+                : Refusal.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{release.Prefix}\".");
         }
         try
         {
-            // Of two with a setting in common that come out at the same moment at least the later one sees the other.
+            // If two rollouts that share a setting start concurrently, at least the later one detects the other.
             await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         }
         catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseInProgress)
@@ -252,7 +277,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         return release;
     }
 
-    /// <summary>That nobody has changed the release or one of its settings.</summary>
+    /// <summary>Returns the checks that neither the rollout nor any of its settings has changed.</summary>
     private static IReadOnlyList<Check> ChecksOf(string key, StoredRelease release, long revision) =>
         [Check.ModifyRevision(key).Is(revision), .. release.Changes.Select(change => Check.ModifyRevision(change.Key).Is(change.Revision))];
 
@@ -267,7 +292,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         return changed;
     }
 
-    /// <returns>The revision that has last changed the release of this prefix; 0: there was none.</returns>
+    /// <summary>Throws if a conflicting rollout is active, and deletes abandoned drafts.</summary>
+    /// <returns>The revision that last changed this prefix's rollout, or 0 if there is none.</returns>
     private async Task<long> CheckOthersAsync(string folder, StoredRelease release, CancellationToken cancellationToken)
     {
         long revision = 0;
@@ -286,13 +312,16 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             if (isOwn || common is not null)
             {
                 throw Refusal.Of(ErrorCode.ReleaseInProgress,
-                    $"A release of settings below \"{other.Prefix}\"{(common is null ? "" : $", among them {common},")} is out for instances with the label \"{other.First}\", by {other.By}: publish or drop it first.");
+                    $"A rollout under \"{other.Prefix}\"{(common is null ? "" : $", which includes {common},")} by {other.By} is in progress for instances with the label \"{other.First}\". Publish or drop it first.");
             }
         }
         return revision;
     }
 
-    /// <summary>Also those of shorter prefixes, if the caller may see them.</summary>
+    /// <summary>
+    /// Lists the rollouts that can overlap the prefix, including those of shorter prefixes if the caller is allowed to
+    /// read them.
+    /// </summary>
     private async Task<IReadOnlyList<ConfigEntry>> ListNearbyAsync(string folder, string prefix, CancellationToken cancellationToken)
     {
         string space = prefix[..(prefix.IndexOf('/') + 1)];
@@ -315,22 +344,22 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             return now.Release.State == ReleaseState.Published ? now.Release : throw WasDropped(now.Release);
         IReadOnlyList<string> changed = await FindChangedAsync(release, cancellationToken).ConfigureAwait(false);
         throw Refusal.Of(ErrorCode.ConditionFailed, changed.Count == 0
-            ? $"Somebody else has just released settings below \"{release.Prefix}\"."
-            : $"Somebody has changed {string.Join(", ", changed)} since the release was made, and would be overwritten. Drop it, and release anew what is still wanted.");
+            ? $"Another caller has just rolled out settings under \"{release.Prefix}\"."
+            : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. Drop the rollout and create a new one.");
     }
 
-    /// <summary>Shows the draft to those who would run with it.</summary>
-    /// <returns>False: there is nobody.</returns>
+    /// <summary>Sends a draft to the affected instances for validation.</summary>
+    /// <returns><see langword="false"/> if no instance is affected.</returns>
     private async Task<bool> CheckAsync(string folder, StoredRelease draft, TimeSpan patience, TimeSpan atLeast, CancellationToken cancellationToken)
     {
-        // Where nobody can answer, nothing is written.
+        // Do not write a draft if no instance can respond to it.
         InstanceReports known = await store.FindInstancesAsync(new FindInstances { Prefix = draft.Prefix }, cancellationToken).ConfigureAwait(false);
         if (atLeast == TimeSpan.Zero && known.GatheredMs >= AllKnownAfter.TotalMilliseconds && !known.Summaries.Any(draft.Concerns))
             return false;
         if (draft.ToBytes().Length > StoredBytesMax)
         {
             throw Refusal.Of(ErrorCode.ReleaseNotChecked,
-                "The change is too large to be shown to the instances that would run with it. Nothing was released. Change less at a time.");
+                "The change is too large to send to the affected instances for validation. Nothing was rolled out. Split it into smaller changes.");
         }
         long began = time.GetTimestamp();
         while (true)
@@ -350,7 +379,11 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         }
     }
 
-    /// <returns>Null: another silo leads now, which doesn't know who has answered. They have to be asked anew.</returns>
+    /// <summary>Waits for the affected instances to validate a draft.</summary>
+    /// <returns>
+    /// Whether any instance is affected, or <see langword="null"/> if the leader changed. The new leader does not have
+    /// the responses, so the draft must be sent again.
+    /// </returns>
     private async Task<bool?> WaitForAnswersAsync(
         StoredRelease draft, TimeSpan patience, long began, TimeSpan atLeast, CancellationToken cancellationToken)
     {
@@ -377,14 +410,15 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             if (silent.Count > 0 && time.GetElapsedTime(began) > patience)
             {
                 throw Refusal.Of(ErrorCode.ReleaseNotChecked,
-                    $"{silent.Sum(instances => instances.Count)} of {concerned.Sum(instances => instances.Count)} instances have not said within {patience.TotalSeconds:0.#} s whether they could run with it, "
-                    + $"such as {string.Join(", ", silent.SelectMany(instances => instances.Names).Take(5))}. Nothing was released. To ask nobody: coordctl config release --unchecked.");
+                    $"{silent.Sum(instances => instances.Count)} of {concerned.Sum(instances => instances.Count)} instances did not validate the change within {patience.TotalSeconds:0.#} s, " + $"including {string.Join(", ", silent.SelectMany(instances => instances.Names).Take(5))}. Nothing was rolled out. To skip validation, use coordctl config release --unchecked.");
             }
             await PauseAsync(looked, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>What stays behind is of no effect, and the next release deletes it.</summary>
+    /// <summary>
+    /// Deletes a draft on a best-effort basis. A leftover draft has no effect, and a later rollout deletes it.
+    /// </summary>
     private async Task ForgetAsync(string key)
     {
         using CancellationTokenSource limit = new(AnswersWithin, time);

@@ -2,20 +2,26 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>Instances can't run with the settings that were to be released. Nobody does: nothing was changed.</summary>
+/// <summary>
+/// The exception that is thrown when application instances reject the settings of a rollout. Nothing was changed.
+/// </summary>
+/// <param name="refusals">The validation errors and the instances that reported them.</param>
 public sealed class ReleaseRefusedException(IReadOnlyList<ReleaseRefusal> refusals) : CoordinatorException(
     ErrorCode.ReleaseRefused,
-    $"Nothing was released. {string.Join(' ', refusals.Select(refusal => refusal.ToString()))}")
+    $"Nothing was rolled out. {string.Join(' ', refusals.Select(refusal => refusal.ToString()))}")
 {
-    /// <summary>What is wrong, and who says so.</summary>
+    /// <summary>Gets the validation errors and the instances that reported them.</summary>
     public IReadOnlyList<ReleaseRefusal> Refusals { get; } = refusals;
 }
 
-/// <param name="Problem">Which option, and the message of its validation.</param>
-/// <param name="Count">How many instances say this.</param>
-/// <param name="Instances">The names of the first few.</param>
+/// <summary>Describes a validation error that caused instances to reject a rollout.</summary>
+/// <param name="Problem">The invalid option and its validation message.</param>
+/// <param name="Count">The number of instances that reported the error.</param>
+/// <param name="Instances">The names of the first few of those instances.</param>
 public sealed record ReleaseRefusal(string Problem, int Count, IReadOnlyList<string> Instances)
 {
+    /// <summary>Returns the names of up to three instances and the validation error.</summary>
+    /// <returns>A line of text for display.</returns>
     public override string ToString() =>
         $"{string.Join(", ", Instances.Take(3))}{(Count > 3 ? $" and {Count - 3} more" : "")}: {Problem}";
 }

@@ -7,24 +7,24 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
 
-/// <summary>How far a release has come.</summary>
+/// <summary>The stage of a rollout.</summary>
 internal enum ReleaseState
 {
-    /// <summary>Instances say whether they could run with it. Nobody does.</summary>
+    /// <summary>Instances are validating the draft, and no instance uses it yet.</summary>
     Checking,
 
-    /// <summary>Live for instances with one label.</summary>
+    /// <summary>The rollout is active for the instances with one label.</summary>
     Out,
 
-    /// <summary>Live for all: the settings themselves are changed.</summary>
+    /// <summary>The rollout is active for all instances, and the settings themselves have been changed.</summary>
     Published,
 
     Dropped,
 }
 
 /// <summary>
-/// Changes of settings that become live together, as they are stored: one key each, whatever they change. It has what was there before, so that it
-/// can be dropped however long ago it was published.
+/// The stored form of a set of changes that become active together. Each rollout is stored under one key. It includes
+/// the previous values, so that it can be dropped at any time after it is published.
 /// </summary>
 internal sealed record StoredRelease
 {
@@ -44,7 +44,9 @@ internal sealed record StoredRelease
 
     public ReleaseState State { get; init; }
 
-    /// <summary>The label of the instances that have it before all others; null: there are none.</summary>
+    /// <summary>
+    /// The label of the instances that receive the rollout first, or <see langword="null"/> if all receive it at once.
+    /// </summary>
     public string? First { get; init; }
 
     // By and Changes have setters because the generated deserializer discards the default of an init-only property.
@@ -52,29 +54,30 @@ internal sealed record StoredRelease
 
     public DateTimeOffset At { get; init; }
 
-    /// <summary>Why it was dropped.</summary>
+    /// <summary>The reason why the rollout was dropped.</summary>
     public string? Reason { get; init; }
 
     public IReadOnlyList<StoredChange> Changes { get; set; } = [];
 
-    /// <summary>Whether these follow a setting that it changes.</summary>
+    /// <summary>Returns whether <paramref name="instances"/> follow a setting that this rollout changes.</summary>
     public bool Concerns(InstanceSummary instances) => Changes.Any(change => change.Key.StartsWith(instances.Prefix, StringComparison.Ordinal));
 
-    /// <summary>Where the release of a prefix is stored.</summary>
-    /// <param name="folder">Of <see cref="ReleaseNames.FolderOf"/>.</param>
+    /// <summary>Returns the key that stores the rollout of a prefix.</summary>
+    /// <param name="folder">The folder from <see cref="ReleaseNames.FolderOf"/>.</param>
     public static string KeyOf(string folder, string prefix) => folder + prefix + KeyEnd;
 
-    /// <summary>Where a draft is stored while instances look at it.</summary>
+    /// <summary>Returns the key that stores a draft while instances validate it.</summary>
     public string CheckKey(string folder) => folder + Prefix + CheckEnd + Id;
 
-    /// <returns>Null: it is something else, or what a later version has written.</returns>
+    /// <summary>Parses a stored rollout.</summary>
+    /// <returns><see langword="null"/> if the entry is not a valid rollout or was written by a later version.</returns>
     public static StoredRelease? Read(ConfigEntry entry)
     {
         try
         {
             StoredRelease? release = JsonSerializer.Deserialize(entry.Value.Span, Json);
             string name = ReleaseNames.SettingsOf(entry.Key);
-            // Whoever may write the key may change what is below the prefix, and nothing else.
+            // Permission to write this key must allow changes only to settings under its prefix.
             return release is { Id.Length: > 0, Prefix: not null, Changes: not null }
                 && (name == release.Prefix + KeyEnd || name == release.Prefix + CheckEnd + release.Id)
                 && release.Changes.All(change => change is { Key: not null } && change.Key.StartsWith(release.Prefix, StringComparison.Ordinal))
@@ -93,15 +96,19 @@ internal sealed record StoredRelease
 [JsonSerializable(typeof(StoredRelease))]
 internal sealed partial class StoredReleaseJsonContext : JsonSerializerContext;
 
-/// <param name="Revision">That has last put the key when the release was made; 0: there was none.</param>
-/// <param name="Before">Null: there was no such key.</param>
-/// <param name="After">Null: it is deleted.</param>
+/// <summary>A change to one setting in a rollout.</summary>
+/// <param name="Revision">
+/// The revision that had last written the key when the rollout was created, or 0 if the key did not exist.
+/// </param>
+/// <param name="Before">The previous value, or <see langword="null"/> if the key did not exist.</param>
+/// <param name="After">The new value, or <see langword="null"/> to delete the key.</param>
 internal sealed record StoredChange(string Key, long Revision, StoredValue? Before, StoredValue? After)
 {
-    /// <exception cref="CoordinatorException">The key ends with somebody's session.</exception>
+    /// <summary>Creates a change from the key's current entry.</summary>
+    /// <exception cref="CoordinatorException">The key is bound to a session.</exception>
     public static StoredChange Of(string key, ConfigEntry? present, StoredValue? after) => present?.SessionId is null
         ? new StoredChange(key, present?.ModifyRevision ?? 0, present is null ? null : StoredValue.Of(present.ContentType, present.Value.Span), after)
-        : throw Refusal.Of(ErrorCode.InvalidRequest, $"{key} ends with the program that has put it, and can't be released.");
+        : throw Refusal.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
 
     public Step ToStep() => ToStep(After);
 
@@ -110,8 +117,9 @@ internal sealed record StoredChange(string Key, long Revision, StoredValue? Befo
     private Step ToStep(StoredValue? value) => value is null ? Step.Delete(Key) : Step.Put(Key, value.ToBytes(), value.Type);
 }
 
-/// <param name="Text">Null: it is no text in UTF-8.</param>
-/// <param name="Bytes">Null: it is text.</param>
+/// <summary>A setting's value and content type.</summary>
+/// <param name="Text">The value as text, or <see langword="null"/> if it is not valid UTF-8.</param>
+/// <param name="Bytes">The value as bytes, or <see langword="null"/> if it is text.</param>
 internal sealed record StoredValue(string Type, string? Text, byte[]? Bytes = null)
 {
     private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);

@@ -1,6 +1,6 @@
 namespace Coordinator.Client.Releases;
 
-/// <summary>A release that is live for an instance, and how the instance gets on with it.</summary>
+/// <summary>A rollout that is active for an instance, together with the instance's status for it.</summary>
 internal sealed class TakenRelease(LiveRelease live)
 {
     private volatile string? _problem;
@@ -8,20 +8,23 @@ internal sealed class TakenRelease(LiveRelease live)
 
     public LiveRelease Live => live;
 
-    /// <summary>Why the application doesn't run with it after all.</summary>
+    /// <summary>
+    /// The reason why the application rejected or abandoned the rollout, or <see langword="null"/> if it uses the
+    /// rollout.
+    /// </summary>
     public string? Problem
     {
         get => _problem;
         set => _problem = value;
     }
 
-    /// <summary>It has run with it for a while, and is well.</summary>
+    /// <summary>Whether the instance has stayed healthy through its trial period with the rollout.</summary>
     public bool IsWell
     {
         get => _isWell;
         set => _isWell = value;
     }
 
-    /// <summary>It has never run without.</summary>
+    /// <summary>Whether the rollout was already active when the instance started.</summary>
     public bool IsFromStart { get; init; }
 }

@@ -1,34 +1,35 @@
 namespace Coordinator.Client.Releases;
 
 /// <summary>
-/// Decides which releases an instance has on top of its settings. Invariant: each of them is live for one of its labels, was out at the revision of the
-/// settings, and counts whole or not at all. No I/O, so that the simulator runs it too. Not thread-safe.
+/// Decides which rollouts an instance applies on top of its settings. Invariant: each applied rollout is active for one
+/// of the instance's labels, had started by the revision of the settings, and is applied completely or not at all. The
+/// class performs no I/O, so the simulator also runs it. It is not thread-safe.
 /// </summary>
 internal sealed class TakenReleases(KnownReleases known)
 {
     private readonly Dictionary<string, TakenRelease> _taken = new(StringComparer.Ordinal);
 
-    /// <summary>With those that it has refused.</summary>
+    /// <summary>All tracked rollouts, including those that the instance rejected.</summary>
     public IEnumerable<TakenRelease> All => _taken.Values;
 
-    /// <summary>What is live when an instance starts is what it starts with.</summary>
+    /// <summary>Adopts the rollouts that are active when the instance starts.</summary>
     public void Start()
     {
         foreach (LiveRelease live in known.LiveAt(long.MaxValue))
             _taken.TryAdd(live.Id, new TakenRelease(live) { IsFromStart = true });
     }
 
-    /// <summary>Those that the instance has yet to take or to refuse.</summary>
+    /// <summary>Returns the rollouts that the instance has not yet adopted or rejected.</summary>
     public IReadOnlyList<LiveRelease> Coming() => [.. known.LiveAt(long.MaxValue).Where(live => !_taken.ContainsKey(live.Id))];
 
     public void Add(TakenRelease taken) => _taken[taken.Live.Id] = taken;
 
-    /// <summary>It has neither ended nor been refused.</summary>
+    /// <summary>Returns whether the rollout has neither ended nor been rejected.</summary>
     public bool Has(TakenRelease taken) => taken.Problem is null && _taken.GetValueOrDefault(taken.Live.Id) == taken;
 
-    /// <summary>Forgets those that are live no more.</summary>
-    /// <param name="revision">That the settings are of.</param>
-    /// <returns>Whether the application has lost something by it.</returns>
+    /// <summary>Removes the rollouts that are no longer active.</summary>
+    /// <param name="revision">The revision of the settings.</param>
+    /// <returns>Whether the application was using a removed rollout.</returns>
     public bool RemoveEnded(long revision)
     {
         IReadOnlyList<LiveRelease> live = known.LiveAt(revision);
@@ -41,9 +42,9 @@ internal sealed class TakenReleases(KnownReleases known)
         return isChanged;
     }
 
-    /// <summary>What the application has in the place of its settings.</summary>
-    /// <param name="revision">That these are of.</param>
-    /// <param name="without">The id of a release that doesn't count; null: all do.</param>
+    /// <summary>Returns the changes that override the application's settings.</summary>
+    /// <param name="revision">The revision of the settings.</param>
+    /// <param name="without">The ID of a rollout to exclude, or <see langword="null"/> to include all rollouts.</param>
     public IReadOnlyList<StoredChange> ChangesAt(long revision, string? without = null) => known.IsBehind(revision)
         ? []
         : [.. known.LiveAt(revision).Where(live => IsTaken(live, revision) && live.Id != without).SelectMany(live => live.Release.Changes)];

@@ -6,29 +6,44 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Semaphores: at most so many permits of a name are held at a time over all clients. First come first served: who wants
-/// few never passes who wants many.
+/// Provides semaphores, which limit the number of permits that all clients can hold for a name at the same time.
 /// </summary>
+/// <remarks>
+/// Permits are granted in first-come, first-served order. A request for few permits never passes an earlier request for
+/// many.
+/// </remarks>
 public class CoordinatorSemaphores : CoordinatorHoldings
 {
     internal CoordinatorSemaphores(ClientGroups groups) : base(groups, HoldingKind.Semaphore)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorSemaphores"/> class for mocking.</summary>
     protected CoordinatorSemaphores()
     {
     }
 
-    /// <summary>Waits for permits.</summary>
+    /// <summary>Acquires permits of a semaphore, waiting until they are available.</summary>
+    /// <param name="name">The name of the semaphore.</param>
     /// <param name="limit">
-    /// How many there are in all, 1 to 1,000,000. All who use the name at the same time have to say the same number;
-    /// <see cref="SetLimitAsync"/> changes it.
+    /// The total number of permits, from 1 to 1,000,000. All concurrent users of the semaphore must specify the same
+    /// limit. Use <see cref="SetLimitAsync"/> to change it.
     /// </param>
-    /// <param name="permits">How many are wanted, at once or not at all: 1 to <paramref name="limit"/>.</param>
+    /// <param name="permits">The number of permits to acquire atomically, from 1 to <paramref name="limit"/>.</param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method waits without
+    /// limit.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It never releases permits that were already returned.
+    /// </param>
+    /// <returns>A handle that releases the permits when it is disposed.</returns>
+    /// <exception cref="LockNotAcquiredException">The wait timed out, and the caller holds nothing.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">
-    /// The cluster refused. <see cref="ErrorCode.LimitMismatch"/>: others hold it, or wait for it, with another limit.
+    /// The cluster rejected the request. The code is <see cref="ErrorCode.LimitMismatch"/> if the semaphore is in use
+    /// with a different limit.
     /// </exception>
-    /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<SemaphoreHandle> AcquireAsync(
         string name, int limit, int permits = 1, AcquireOptions? options = null,
@@ -41,7 +56,28 @@ public class CoordinatorSemaphores : CoordinatorHoldings
         return new SemaphoreHandle(Groups.Of(name), holding);
     }
 
-    /// <summary>As <see cref="AcquireAsync"/>, but null if the wait ends without them; without options: one try.</summary>
+    /// <summary>Tries to acquire permits of a semaphore.</summary>
+    /// <param name="name">The name of the semaphore.</param>
+    /// <param name="limit">
+    /// The total number of permits, from 1 to 1,000,000. All concurrent users of the semaphore must specify the same
+    /// limit.
+    /// </param>
+    /// <param name="permits">The number of permits to acquire atomically, from 1 to <paramref name="limit"/>.</param>
+    /// <param name="options">
+    /// The acquire options or a <see cref="TimeSpan"/> to wait. If <see langword="null"/>, the method tries once.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. It never releases permits that were already returned.
+    /// </param>
+    /// <returns>
+    /// A handle that releases the permits when it is disposed, or <see langword="null"/> if they were not available in
+    /// time.
+    /// </returns>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">
+    /// The cluster rejected the request. The code is <see cref="ErrorCode.LimitMismatch"/> if the semaphore is in use
+    /// with a different limit.
+    /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<SemaphoreHandle?> TryAcquireAsync(
         string name, int limit, int permits = 1, AcquireOptions? options = null,
@@ -55,15 +91,24 @@ public class CoordinatorSemaphores : CoordinatorHoldings
             : null;
     }
 
-    /// <summary>
-    /// Changes how many permits there are in all, while others hold the name or wait for it. Nobody loses a permit: with a lower
-    /// limit new ones are granted when enough have been released. Waits for more than the new limit end with
-    /// <see cref="ErrorCode.LimitMismatch"/>, as do acquires that still name the old one.
-    /// </summary>
-    /// <param name="limit">1 to 1,000,000.</param>
-    /// <returns>False if nobody holds the name or waits for it: then the next acquire says the limit.</returns>
+    /// <summary>Changes the total number of permits of a semaphore that is in use.</summary>
+    /// <remarks>
+    /// No holder loses a permit. After the limit is lowered, new permits are granted only when enough have been
+    /// released. Waits for more permits than the new limit fail with <see cref="ErrorCode.LimitMismatch"/>, as do
+    /// acquires that specify the old limit.
+    /// </remarks>
+    /// <param name="name">The name of the semaphore.</param>
+    /// <param name="limit">The new limit, from 1 to 1,000,000.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The limit might still be changed.
+    /// </param>
+    /// <returns>
+    /// <see langword="true"/> if the limit was changed, or <see langword="false"/> if the semaphore has no holders or
+    /// waiters. In that case, the next acquire sets the limit.
+    /// </returns>
     /// <exception cref="CoordinatorException">
-    /// The cluster refused. <see cref="ErrorCode.MemberNotUpgraded"/>: it has yet to be upgraded, and the upgrade confirmed.
+    /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
+    /// to the required feature level is not confirmed.
     /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> SetLimitAsync(string name, int limit, CancellationToken cancellationToken = default)

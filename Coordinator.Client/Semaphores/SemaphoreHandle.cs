@@ -3,20 +3,22 @@ using Coordinator.Client.Machine;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Permits of a semaphore. Others hold permits too: a guard compares with <see cref="HoldingHandle.Floor"/>, which keeps a former holder
-/// out only when all who held before it have gone too.
-/// </summary>
+/// <summary>Represents the permits that were acquired from a semaphore.</summary>
+/// <remarks>
+/// Other clients can hold permits at the same time, so a protected resource compares tokens with
+/// <see cref="HoldingHandle.Floor"/>. The floor excludes a former holder only after all earlier holders have also left.
+/// </remarks>
 public class SemaphoreHandle : HoldingHandle
 {
     internal SemaphoreHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
     {
     }
 
+    /// <summary>Initializes a new instance of the <see cref="SemaphoreHandle"/> class for mocking.</summary>
     protected SemaphoreHandle()
     {
     }
 
-    /// <summary>How many are held; all are given back together.</summary>
+    /// <summary>Gets the number of permits that are held. All of them are released together.</summary>
     public virtual int Permits => Holding.Request.Permits;
 }

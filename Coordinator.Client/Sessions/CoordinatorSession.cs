@@ -4,11 +4,12 @@ using Coordinator.Client.Machine;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// A session that was created, with all that can be held in it: names of its own group; others are refused with
-/// <see cref="Contracts.ErrorCode.SpansGroups"/>. After it is lost, every request that needs it is refused
-/// with <see cref="Contracts.ErrorCode.SessionNotFound"/>; no other takes its place. Thread-safe.
-/// </summary>
+/// <summary>Represents a session that was created explicitly, and provides the operations that run in it.</summary>
+/// <remarks>
+/// The session belongs to one group and rejects names of other groups with
+/// <see cref="Contracts.ErrorCode.SpansGroups"/>. A lost session is not replaced, and every later request that needs it
+/// fails with <see cref="Contracts.ErrorCode.SessionNotFound"/>. This class is thread-safe.
+/// </remarks>
 public class CoordinatorSession : IAsyncDisposable, IDisposable
 {
     private readonly ClientGroups? _groups;
@@ -28,6 +29,7 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
         Configuration = new CoordinatorConfiguration(groups);
     }
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorSession"/> class for mocking.</summary>
     protected CoordinatorSession()
     {
         _session = null!;
@@ -39,33 +41,51 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
         Configuration = null!;
     }
 
-    /// <summary>The log index of its creation, in its group: another group may have another session of that id.</summary>
+    /// <summary>
+    /// Gets the session ID, which is the log index of the session's creation. The ID is unique only within its
+    /// <see cref="Group"/>.
+    /// </summary>
     public virtual long Id => _session.Id;
 
-    /// <summary>The one in which it is.</summary>
+    /// <summary>Gets the group that the session belongs to.</summary>
     public virtual int Group { get; }
 
-    /// <inheritdoc cref="HoldingHandle.LostToken"/>
+    /// <summary>Gets a token that is canceled when the session is lost or disposed.</summary>
+    /// <remarks>
+    /// Reading the property checks the clocks and can block for up to 1 second. See
+    /// <see cref="HoldingHandle.LostToken"/>.
+    /// </remarks>
     public virtual CancellationToken LostToken => _monitor.CheckedLostToken();
 
-    /// <inheritdoc cref="HoldingHandle.ValidUntil"/>
+    /// <summary>
+    /// Gets the time until which the session is guaranteed to be valid without further contact with the cluster. The
+    /// time advances with each confirmed keep-alive.
+    /// </summary>
     public virtual DateTimeOffset ValidUntil => _monitor.ValidUntil;
 
+    /// <summary>Gets the operations for exclusive locks that are held by this session.</summary>
     public virtual CoordinatorLocks Locks { get; }
 
+    /// <summary>Gets the operations for reader-writer locks that are held by this session.</summary>
     public virtual CoordinatorReaderWriterLocks ReaderWriterLocks { get; }
 
+    /// <summary>Gets the operations for semaphore permits that are held by this session.</summary>
     public virtual CoordinatorSemaphores Semaphores { get; }
 
+    /// <summary>Gets the operations for elections in which this session is the candidate.</summary>
     public virtual CoordinatorElections Elections { get; }
 
-    /// <summary>As the client's own, with its writes made in this session.</summary>
+    /// <summary>Gets the configuration operations, whose writes run in this session.</summary>
     public virtual CoordinatorConfiguration Configuration { get; }
 
     /// <summary>
-    /// Ends the session, and with it all that it holds; LostToken is cancelled first. Takes 2 s at most when the cluster
-    /// can't be reached; then it ends by its time to live.
+    /// Cancels <see cref="LostToken"/> and then closes the session, which releases all of its grants.
     /// </summary>
+    /// <remarks>
+    /// If the cluster is unreachable, the method completes within 2 seconds and the session expires after its time to
+    /// live.
+    /// </remarks>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);

@@ -5,30 +5,41 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Sessions. A client opens one by itself at the first need, and another one after a loss; whoever wants to say when one
-/// begins and ends, or to hold things apart from the rest of the program, creates one.
-/// </summary>
+/// <summary>Creates and inspects sessions.</summary>
+/// <remarks>
+/// A client opens its own session automatically and replaces it after a loss. Create a session explicitly to control
+/// its lifetime, or to separate its grants from the rest of the application.
+/// </remarks>
 public class CoordinatorSessions
 {
     private readonly ClientGroups _groups;
 
     internal CoordinatorSessions(ClientGroups groups) => _groups = groups;
 
+    /// <summary>Initializes a new instance of the <see cref="CoordinatorSessions"/> class for mocking.</summary>
     protected CoordinatorSessions() => _groups = null!;
 
     /// <summary>
-    /// Opens a session, on a connection of its own. It is kept alive until it is disposed; once lost, it stays lost.
+    /// Creates a session with its own connection. The session is kept alive until it is disposed, and it is not
+    /// replaced if it is lost.
     /// </summary>
-    /// <param name="ttl">0.5 s to 1 day; null: as the client's own. See <see cref="CoordinatorClientOptions.SessionTtl"/>.</param>
-    /// <param name="metadata">Shown in listings: at most 1 KiB; null: the client's name.</param>
-    /// <param name="inNamespace">
-    /// Of the names that it will hold: the part before the first '/'. A session is in one group; null in a cluster of
-    /// several is refused with <see cref="ErrorCode.InvalidRequest"/>.
+    /// <param name="ttl">
+    /// The time to live, from 0.5 seconds to one day, or <see langword="null"/> to use
+    /// <see cref="CoordinatorClientOptions.SessionTtl"/>.
     /// </param>
-    /// <exception cref="ArgumentException">An argument is out of its range.</exception>
-    /// <exception cref="CoordinatorTimeoutException">The cluster can't be reached.</exception>
-    /// <exception cref="CoordinatorException">The cluster refused.</exception>
+    /// <param name="metadata">
+    /// Up to 1 KiB of text that is shown in listings, or <see langword="null"/> to use the client's name.
+    /// </param>
+    /// <param name="inNamespace">
+    /// The namespace (the part before the first <c>/</c>) of the names that the session will hold, which selects its
+    /// group. In a cluster with several groups, <see langword="null"/> is rejected with
+    /// <see cref="ErrorCode.InvalidRequest"/>.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The session, which the caller must dispose.</returns>
+    /// <exception cref="ArgumentException">An argument is invalid.</exception>
+    /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<CoordinatorSession> CreateAsync(
         TimeSpan? ttl = null, string? metadata = null, string? inNamespace = null,
@@ -53,15 +64,20 @@ public class CoordinatorSessions
         }
     }
 
-    /// <summary>
-    /// All sessions of the cluster, group by group, each with the oldest first. Read in pages: what changes meanwhile may or
-    /// may not be seen.
-    /// </summary>
+    /// <summary>Lists all sessions of the cluster.</summary>
+    /// <remarks>The list is read in pages, so it may or may not reflect concurrent changes.</remarks>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The sessions, ordered by group and then from oldest to newest.</returns>
     public virtual IAsyncEnumerable<SessionDescription> ListAsync(CancellationToken cancellationToken = default) =>
         new CallerEnumerable<SessionDescription>(ListInOrderAsync(cancellationToken));
 
-    /// <param name="group">Session ids are those of one group; null: the only one there is.</param>
-    /// <returns>Null if there is no such session, or no longer.</returns>
+    /// <summary>Gets the description of a session.</summary>
+    /// <param name="sessionId">The ID of the session.</param>
+    /// <param name="group">
+    /// The group that the session belongs to, or <see langword="null"/> if the cluster has only one group.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The description, or <see langword="null"/> if the session does not exist or has ended.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<SessionDescription?> DescribeAsync(
         long sessionId, int? group = null, CancellationToken cancellationToken = default)
@@ -104,34 +120,39 @@ public class CoordinatorSessions
     }
 
     private static string? NamespaceProblem(string text) =>
-        text.Contains('/') ? "A namespace has no '/'." : ResourceName.Problem(text);
+        text.Contains('/') ? "A namespace must not contain '/'." : ResourceName.Problem(text);
 }
 
-/// <summary>A session as the cluster knows it.</summary>
+/// <summary>Describes a session as recorded by the cluster.</summary>
 public sealed record SessionDescription
 {
-    /// <summary>The one in which it is; ids of sessions are unique within it only.</summary>
+    /// <summary>Gets the group that the session belongs to. Session IDs are unique only within a group.</summary>
     public int Group { get; init; }
 
+    /// <summary>Gets the session ID.</summary>
     public long Id { get; init; }
 
+    /// <summary>Gets the time to live of the session.</summary>
     public TimeSpan Ttl { get; init; }
 
-    /// <summary>Until it expires if nothing more is heard of it, in log time.</summary>
+    /// <summary>Gets the log time that remains until the session expires if it sends no further keep-alive.</summary>
     public TimeSpan Remaining { get; init; }
 
+    /// <summary>Gets the log time that has elapsed since the session was created.</summary>
     public TimeSpan Age { get; init; }
 
-    /// <summary>What its client says about itself.</summary>
+    /// <summary>
+    /// Gets the description that the client provided for the session, which is the client's name by default.
+    /// </summary>
     public string Metadata { get; init; } = "";
 
-    /// <summary>Who opened it, as the silo knows them.</summary>
+    /// <summary>Gets the identity of the caller that opened the session, as determined by the server.</summary>
     public string Caller { get; init; } = "";
 
-    /// <summary>Names of the locks that it holds.</summary>
+    /// <summary>Gets the names of the locks that the session holds.</summary>
     public IReadOnlyList<string> Held { get; init; } = [];
 
-    /// <summary>How many of its requests wait.</summary>
+    /// <summary>Gets the number of the session's requests that are waiting.</summary>
     public int Waiting { get; init; }
 
     internal static SessionDescription Of(SessionInfo info, int group) => new()

@@ -4,8 +4,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Client.Settings;
 
 /// <summary>
-/// Durations as people write them, in options, at a shell and in a client's settings alike: 30s, 1m30s, 500 ms, 2h, 7d, or
-/// 00:00:30. A bare number would leave its unit to guess.
+/// Parses durations in options, command lines and client settings, such as 30s, 1m30s, 500 ms, 2h, 7d or 00:00:30. A
+/// number without a unit is rejected as ambiguous.
 /// </summary>
 internal static partial class DurationText
 {
@@ -28,20 +28,24 @@ internal static partial class DurationText
         ["day"] = TimeSpan.FromDays(1),
     };
 
-    /// <returns>Null: it is none.</returns>
+    /// <summary>Parses a duration.</summary>
+    /// <returns><see langword="null"/> if the text is not a valid duration.</returns>
     public static TimeSpan? Parse(string text)
     {
         text = text.Trim();
         return text == "0" ? TimeSpan.Zero
             : Clock().Match(text) is { Success: true } clock ? OfClock(clock)
             : WithUnits().Match(text) is { Success: true } parts ? OfParts(parts)
-            // Earlier releases accepted every clock format of .NET, such as 00:00:.5.
+            // Earlier versions accepted every TimeSpan format, such as 00:00:.5.
             : text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan span)
                 && span >= TimeSpan.Zero && span <= Max ? span
             : null;
     }
 
-    /// <summary>.NET reads 24:00:00 as 24 days. Here it has as many hours as it says, and days stand before a dot.</summary>
+    /// <summary>
+    /// Parses the clock format. Unlike .NET, which reads 24:00:00 as 24 days, this method reads it as 24 hours. Days
+    /// precede a dot.
+    /// </summary>
     private static TimeSpan? OfClock(Match clock)
     {
         double Number(string part) => clock.Groups[part] is { Success: true } group ? double.Parse(group.ValueSpan, CultureInfo.InvariantCulture) : 0;

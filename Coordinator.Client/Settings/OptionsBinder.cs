@@ -10,12 +10,14 @@ namespace Coordinator.Client.Settings;
 /// </summary>
 internal static class OptionsBinder
 {
-    /// <returns>All that is wrong with the section; each problem names the setting.</returns>
+    /// <summary>Applies a section to the options.</summary>
+    /// <returns>All problems with the section, each of which names its setting.</returns>
     public static IReadOnlyList<string> Bind<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
         IConfigurationSection section, T options) => Bind(new SettingReader(section), options, minNumber: int.MinValue);
 
-    /// <param name="sources">Where the section comes from, if it is known.</param>
-    /// <returns>All that is wrong with the section; each problem names the setting.</returns>
+    /// <summary>Applies the section to the options.</summary>
+    /// <param name="sources">The configuration that contains the section, if it is known.</param>
+    /// <returns>All problems in the section, each naming its setting.</returns>
     public static IReadOnlyList<string> BindClient(IConfigurationSection section, CoordinatorClientOptions options, IConfigurationRoot? sources)
     {
         SettingReader settings = new(section);

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Configuration;
 namespace Coordinator.Client.Settings;
 
 /// <summary>
-/// Reads typed values from one section and gathers what is wrong. A bad value counts as its default from there on: it
-/// is reported once, and the caller refuses the whole at the end.
+/// Reads typed values from a configuration section and collects errors. An invalid value is reported once and replaced
+/// by its default, so that the caller can report all errors together at the end.
 /// </summary>
 internal sealed class SettingReader(IConfigurationSection section)
 {
@@ -16,10 +16,10 @@ internal sealed class SettingReader(IConfigurationSection section)
 
     public IReadOnlyList<string> Problems => _problems;
 
-    /// <summary>What has no effect as it is written.</summary>
+    /// <summary>Warnings about settings that have no effect as written.</summary>
     public IReadOnlyList<string> Unused => _unused;
 
-    /// <summary>What whoever starts the silo ought to know.</summary>
+    /// <summary>Informational messages for the operator.</summary>
     public IReadOnlyList<string> Notes => _notes;
 
     /// <summary>The names of all settings that were read.</summary>
@@ -30,8 +30,8 @@ internal sealed class SettingReader(IConfigurationSection section)
     public void AddNote(string note) => _notes.Add(note);
 
     /// <summary>
-    /// Reports a setting that has no effect. It is no error, as earlier versions accepted it, but no new cluster is
-    /// founded with one.
+    /// Reports a setting that has no effect. This is not an error, because earlier versions accepted it, but it
+    /// prevents bootstrapping a new cluster.
     /// </summary>
     public void AddUnused(string what) => _unused.Add(what);
 
@@ -39,12 +39,12 @@ internal sealed class SettingReader(IConfigurationSection section)
         where T : class => ReadValue<T?>(key, null, parse, allowed) ?? parse(defaultText)!;
 
     public string Text(string key, string defaultValue) =>
-        Read(key, defaultValue, text => string.IsNullOrWhiteSpace(text) ? null : text, "a text that is not empty");
+        Read(key, defaultValue, text => string.IsNullOrWhiteSpace(text) ? null : text, "a non-empty string");
 
-    /// <summary>Null if it is absent or empty.</summary>
+    /// <summary>Returns the setting's text, or <see langword="null"/> if it is absent or empty.</summary>
     public string? OptionalText(string key) => Raw(key) is { Length: > 0 } text ? text : null;
 
-    /// <summary>A file's or folder's absolute path; null if it is absent or empty.</summary>
+    /// <summary>Returns the setting as an absolute path, or <see langword="null"/> if it is absent or empty.</summary>
     public string? Path(string key)
     {
         if (OptionalText(key) is null)
@@ -53,26 +53,26 @@ internal sealed class SettingReader(IConfigurationSection section)
         if (asItStands is null)
             return path;
         _notes.Add(
-            $"{section.Path}:{key} leads to {path} now, and an earlier start has made \"{SettingText.Printable(asItStands)}\": that is used. "
-            + "To end this, stop the silo and move it there.");
+            $"{section.Path}:{key} now resolves to {path}, but the server keeps using \"{SettingText.Printable(asItStands)}\", which an earlier start created. To switch, stop the server and move it to the new path.");
         return asItStands;
     }
 
     /// <summary>
-    /// A name exactly as it is written: other silos and stored data know this one by it. Quotes, spaces and line ends
-    /// around it are reported, not removed.
+    /// Returns a name exactly as written, because other silos and stored data refer to it. Surrounding quotes, spaces
+    /// and line breaks are reported but not removed.
     /// </summary>
     public string ExactName(string key, string defaultValue)
     {
         string clean = Text(key, defaultValue);
         if (section[key] is not { Length: > 0 } name || name == clean)
             return clean;
-        AddUnused($"{section.Path}:{key} is \"{SettingText.Printable(name)}\", where quotes, spaces and line ends are a part of the name");
+        AddUnused($"{section.Path}:{key} is \"{SettingText.Printable(name)}\", and the surrounding quotes, spaces or line breaks are part of the name");
         return name;
     }
 
     /// <summary>
-    /// The text exactly as it is written, for what has to be the same on other silos; null if it is absent or empty.
+    /// Returns the text exactly as written, for settings that must match on all silos, or <see langword="null"/> if it
+    /// is absent or empty.
     /// </summary>
     public string? ExactText(string key) => OptionalText(key) is null ? null : section[key];
 
@@ -84,7 +84,7 @@ internal sealed class SettingReader(IConfigurationSection section)
         defaultValue,
         text => int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out int value)
             && value >= min && value <= max ? value : null,
-        $"a whole number from {min} to {max}");
+        $"an integer from {min} to {max}");
 
     public double Ratio(string key, double defaultValue) => ReadValue(
         key,
@@ -101,21 +101,23 @@ internal sealed class SettingReader(IConfigurationSection section)
         return ReadValue(key, defaultValue, Parse, allowed);
     }
 
-    /// <summary>Written as <see cref="DurationText"/> says.</summary>
+    /// <summary>Reads a duration in the format of <see cref="DurationText"/> and checks its range.</summary>
     public TimeSpan Duration(string key, TimeSpan defaultValue, TimeSpan min, TimeSpan max) => ReadValue(
         key,
         defaultValue,
         text => DurationText.Parse(text) is { } value && value >= min && value <= max ? value : null,
-        $"a time from {Describe(min)} to {Describe(max)}, written as {DurationText.Examples}");
+        $"a duration from {Describe(min)} to {Describe(max)}, in a format such as {DurationText.Examples}");
 
-    /// <summary>The same, of which the caller checks the range.</summary>
+    /// <summary>Reads a duration without checking its range.</summary>
     public TimeSpan Duration(string key, TimeSpan defaultValue) =>
-        ReadValue(key, defaultValue, text => DurationText.Parse(text), $"a time, written as {DurationText.Examples}");
+        ReadValue(key, defaultValue, text => DurationText.Parse(text), $"a duration such as {DurationText.Examples}");
 
-    /// <summary>The names of the sections in an array, in order.</summary>
+    /// <summary>Returns the keys of an array's child sections, in order.</summary>
     public IReadOnlyList<string> ChildrenOf(string key) => [.. section.GetSection(key).GetChildren().Select(child => child.Key)];
 
-    /// <summary>An array, or one text with commas or semicolons; of both, all.</summary>
+    /// <summary>
+    /// Reads a list from an array, from a string separated by commas or semicolons, or from both combined.
+    /// </summary>
     public IReadOnlyList<string> List(string key)
     {
         IConfigurationSection[] items = [.. section.GetSection(key).GetChildren()];
@@ -124,10 +126,13 @@ internal sealed class SettingReader(IConfigurationSection section)
     }
 
     /// <summary>
-    /// As <see cref="List"/>, but a text takes the place of all that earlier sources say, and so does an array that comes after a text:
-    /// a variable of the environment counts in place of a file, however either is written.
+    /// Reads a list like <see cref="List"/>, but lets later sources override earlier ones. A string replaces all
+    /// earlier values, and so does an array that follows a string. An environment variable therefore overrides a file
+    /// in either format.
     /// </summary>
-    /// <param name="sources">Where the section comes from; if it is not known, all count.</param>
+    /// <param name="sources">
+    /// The configuration root. If <see langword="null"/>, the values of all sources are combined.
+    /// </param>
     public IReadOnlyList<string> LaterList(string key, IConfigurationRoot? sources)
     {
         IReadOnlyList<string> all = List(key);
@@ -143,7 +148,7 @@ internal sealed class SettingReader(IConfigurationSection section)
                 .SelectMany(item => ItemsOf(item.Value))];
     }
 
-    /// <summary>Call last: every key that was not asked for by then is unknown.</summary>
+    /// <summary>Reports every key that has not been read as unknown. Call this method last.</summary>
     public void CheckForUnknownKeys()
     {
         foreach ((string path, string? value) in section.AsEnumerable(makePathsRelative: true))
@@ -152,9 +157,9 @@ internal sealed class SettingReader(IConfigurationSection section)
             {
                 string names = string.Join(", ", _known.Where(name => !name.Any(char.IsDigit)).Order(StringComparer.Ordinal));
                 string beside = path.Contains("ConnectionString", StringComparison.OrdinalIgnoreCase)
-                    ? $" A connection string is ConnectionStrings:{section.Path}, beside this section."
+                    ? $" The connection string belongs in ConnectionStrings:{section.Path}, outside this section."
                     : "";
-                AddProblem($"{section.Path}:{path} is not an option.{beside} The options are: {names}.");
+                AddProblem($"{section.Path}:{path} is not a known option.{beside} The options are: {names}.");
             }
         }
     }
@@ -176,7 +181,7 @@ internal sealed class SettingReader(IConfigurationSection section)
             return (T)value;
         }
 
-        AddProblem($"{section.Path}:{key} is \"{text}\": allowed is {allowed}.");
+        AddProblem($"{section.Path}:{key} is \"{text}\", which is not valid. Expected {allowed}.");
         return defaultValue;
     }
 

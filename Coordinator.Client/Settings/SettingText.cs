@@ -1,7 +1,8 @@
 namespace Coordinator.Client.Settings;
 
 /// <summary>
-/// Cleans up settings as people write them: line ends of Windows, quotes around a value, and ~ for the home folder.
+/// Normalizes setting values. It removes Windows line endings and surrounding quotes, and expands <c>~</c> to the home
+/// folder.
 /// </summary>
 internal static class SettingText
 {
@@ -16,10 +17,11 @@ internal static class SettingText
             : text;
     }
 
-    /// <summary>The absolute path that a setting means.</summary>
-    /// <param name="text">Relative to the caller's directory.</param>
+    /// <summary>Resolves a setting to an absolute path.</summary>
+    /// <param name="text">The path, which can be relative to the current directory.</param>
     /// <param name="asItStands">
-    /// The path taken literally, if such a file or folder exists: earlier versions did not clean up. Otherwise null.
+    /// The literal, unnormalized path if it exists, because earlier versions did not normalize paths. Otherwise,
+    /// <see langword="null"/>.
     /// </param>
     public static string ResolvePath(string text, out string? asItStands)
     {
@@ -29,7 +31,7 @@ internal static class SettingText
         return path;
     }
 
-    /// <summary>For a message: shows line ends as \r and \n.</summary>
+    /// <summary>Escapes line breaks as <c>\r</c> and <c>\n</c> for use in a message.</summary>
     public static string Printable(string text) =>
         text.Replace("\r", "\\r", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal);
 

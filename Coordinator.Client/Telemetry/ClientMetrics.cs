@@ -7,50 +7,53 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Telemetry;
 
 /// <summary>
-/// What all clients of this process measure of themselves. Invariant: without a listener it costs a look at a flag.
+/// Records the metrics of all clients in the process. Without a listener, each call only checks a flag.
 /// </summary>
 internal static class ClientMetrics
 {
-    /// <summary>Of the meter, and of the source of the spans.</summary>
+    /// <summary>The name of the meter and the activity source.</summary>
     public const string Name = "Coordinator.Client";
 
     private static readonly Meter Meter = new(Name);
 
-    /// <summary>From 1 ms to 10 minutes: waits for people's work, and that work.</summary>
+    /// <summary>Histogram buckets from 1 ms to 10 minutes, which cover application work and the waits for it.</summary>
     private static readonly InstrumentAdvice<double> Durations = new()
     {
         HistogramBucketBoundaries = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30, 60, 120, 300, 600],
     };
 
     private static readonly Histogram<double> Waits = Meter.CreateHistogram(
-        "coordinator.client.wait.duration", "s", "Until an acquire is granted, or its wait ends without a grant.", null, Durations);
+        "coordinator.client.wait.duration", "s", "The time until an acquire is granted or its wait ends without a grant.", null, Durations);
 
     private static readonly Histogram<double> Holds = Meter.CreateHistogram(
-        "coordinator.client.hold.duration", "s", "From the grant until the handle is released.", null, Durations);
+        "coordinator.client.hold.duration", "s", "The time from a grant until its handle is released.", null, Durations);
 
     private static readonly Histogram<double> KeepAlives = Meter.CreateHistogram(
         "coordinator.client.keep_alive.duration", "s",
-        "From the sending of a keep-alive to its answer. What is held is lost when this reaches the session's time to live.", null, Durations);
+        "The round-trip time of a keep-alive. The session's grants are lost if this reaches the session's time to live.", null, Durations);
 
     private static readonly Counter<long> Losses = Meter.CreateCounter<long>(
-        "coordinator.client.losses", "{loss}", "Sessions, holdings and leases that were lost, and not released.");
+        "coordinator.client.losses", "{loss}", "The number of sessions, grants and leases that were lost instead of released.");
 
-    /// <returns>The present moment; 0: nobody wants to know.</returns>
+    /// <summary>Returns the current timestamp, or 0 if no listener is enabled.</summary>
     public static long Now() => Waits.Enabled || Holds.Enabled ? Stopwatch.GetTimestamp() : 0;
 
-    /// <param name="begunAt">From <see cref="Now"/>.</param>
-    /// <param name="acquire">Null: the wait is over.</param>
+    /// <summary>Records the duration of an acquire.</summary>
+    /// <param name="begunAt">The timestamp from <see cref="Now"/>.</param>
+    /// <param name="acquire">The acquire, whose result is <see langword="null"/> if the wait timed out.</param>
     public static Task<Holding?> MeasureWaitAsync(HoldingKind kind, long begunAt, Task<Holding?> acquire) =>
         begunAt == 0 ? acquire : RecordWaitAsync(kind, begunAt, acquire);
 
-    /// <param name="heldSince">From <see cref="Now"/>.</param>
+    /// <summary>Records how long a grant was held.</summary>
+    /// <param name="heldSince">The timestamp from <see cref="Now"/>.</param>
     public static void Released(HoldingKind kind, long heldSince)
     {
         if (heldSince != 0)
             Record(Holds, heldSince, new TagList { KindOf(kind) });
     }
 
-    /// <param name="sent">When the keep-alive was sent that has just been answered.</param>
+    /// <summary>Records the round-trip time of a keep-alive.</summary>
+    /// <param name="sent">The time at which the confirmed keep-alive was sent.</param>
     public static void KeptAlive(ClientInstant sent, ClientClock clock)
     {
         if (KeepAlives.Enabled)
@@ -100,7 +103,7 @@ internal static class ClientMetrics
         {
             histogram.Record(Stopwatch.GetElapsedTime(since).TotalSeconds, tags);
         }
-        // Whoever listens and fails is no reason to keep a lock, or to lose it.
+        // A failing listener must not prevent a release or cause the loss of a lock.
         catch (Exception)
         {
             return;

@@ -5,15 +5,18 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Telemetry;
 
 /// <summary>
-/// A span for each request of a client, within its caller's. The silo's own span is a part of it, or, if nobody listens to
-/// these, of the caller's.
+/// Creates a span for each client request as a child of the caller's span. The server's span is a child of the
+/// request's span, or of the caller's span if this source has no listener.
 /// </summary>
 internal static class ClientSpans
 {
     private static readonly ActivitySource Source = new(ClientMetrics.Name);
 
-    /// <summary>To be called before the operation is submitted: it takes the span along.</summary>
-    /// <returns>Null: nobody listens, or this one is not sampled.</returns>
+    /// <summary>
+    /// Starts the span of an operation. Call this method before submitting the operation, which carries the trace
+    /// context.
+    /// </summary>
+    /// <returns>The span, or <see langword="null"/> if there is no listener or the span is not sampled.</returns>
     public static Activity? Begin(Operation operation)
     {
         Activity? span = Source.HasListeners() && !IsOwn(operation) ? Start(NameOf(operation)) : null;
@@ -23,12 +26,13 @@ internal static class ClientSpans
         return span;
     }
 
-    /// <param name="completion">Null: the client has failed.</param>
+    /// <summary>Ends the span of an operation.</summary>
+    /// <param name="completion">The result, or <see langword="null"/> if the client has failed.</param>
     public static void End(Activity? span, Completion? completion)
     {
         if (span is null)
             return;
-        // What the cluster says of the request itself is an answer; only what it could not do is a failure.
+        // A rejection is a normal response. Only a request that the cluster could not complete sets the error status.
         (string? error, string? failure) = completion switch
         {
             Completion.Answered { Answer.Result: { Error: not ErrorCode.Ok } result } => (Enum.GetName(result.Error), null),
@@ -44,11 +48,11 @@ internal static class ClientSpans
         if (failure is not null)
             span.SetStatus(ActivityStatusCode.Error, failure);
         span.SetEndTime(DateTime.UtcNow);
-        // Whoever listens may send it at once, and wait for that: never on the client's own threads, where this goes on.
+        // A listener might export the span synchronously, which must not block the client's own threads.
         ThreadPool.UnsafeQueueUserWorkItem(Stop, span, preferLocal: false);
     }
 
-    /// <summary>What nobody has asked for, and comes every few seconds.</summary>
+    /// <summary>Returns whether the operation is a periodic background request, which is not traced.</summary>
     private static bool IsOwn(Operation operation) =>
         operation is ClusterOperation { Request.RequestCase: ClusterRequest.RequestOneofCase.ReportInstance };
 
@@ -59,7 +63,7 @@ internal static class ClientSpans
         {
             return Source.StartActivity(name, ActivityKind.Client);
         }
-        // Whoever listens and fails is no reason to refuse the request.
+        // A failing listener must not fail the request.
         catch (Exception)
         {
             Activity.Current = caller;
@@ -73,14 +77,14 @@ internal static class ClientSpans
         {
             span.Dispose();
         }
-        // Nor to end the process.
+        // A failing listener must not crash the process.
         catch (Exception)
         {
             return;
         }
     }
 
-    /// <summary>As the silo's metrics and spans call it.</summary>
+    /// <summary>Returns the operation name that the server also uses in its metrics and spans.</summary>
     private static string NameOf(Operation operation) => operation switch
     {
         AcquireOperation => nameof(Command.AcquireLock),

@@ -11,31 +11,39 @@ using Orleans.Timers;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The members of a group, kept where they can be read without the group; the key is the group's number. Only a hint: the
-/// truth is in the group's log, and the catalogue may be out of date.
+/// Stores a copy of a group's members that can be read while the group is unavailable. The grain key is the group
+/// number. The copy is only a hint and can be stale, because the group's log is authoritative.
 /// </summary>
 [Alias("Coordinator.GroupCatalogue")]
 internal interface IGroupCatalogueGrain : IGrainWithIntegerKey
 {
-    /// <summary>By the leader's silo: a <c>GroupDescription</c>.</summary>
+    /// <summary>Stores a serialized <c>GroupDescription</c>. The leader's silo calls this method.</summary>
     [Alias("Tell")]
     Task TellAsync([Immutable] byte[] description);
 
-    /// <summary>What was stored last; null: nothing yet.</summary>
+    /// <summary>Returns the last stored description, or <see langword="null"/> if there is none.</summary>
     [Alias("Get")]
     Task<byte[]?> GetAsync();
 }
 
-/// <summary>What is stored of a group. Orleans reads back only types that it has a serializer of.</summary>
+/// <summary>
+/// The persistent state of a group's catalog grain. It wraps the bytes because Orleans can read back only types for
+/// which it has a serializer.
+/// </summary>
 [GenerateSerializer]
 [Alias("Coordinator.CatalogueEntry")]
 internal sealed class CatalogueEntry
 {
-    /// <summary>A <c>GroupDescription</c> with the peers alone; null: nothing is stored yet.</summary>
+    /// <summary>
+    /// A serialized <c>GroupDescription</c> that lists the peers, or <see langword="null"/> if nothing is stored yet.
+    /// </summary>
     [Id(0)]
     public byte[]? Description { get; set; }
 
-    /// <summary>Only what is so on every silo, so that nothing is written that is known already.</summary>
+    /// <summary>
+    /// Serializes only the values that are the same on every silo, so that an unchanged membership is not written
+    /// again.
+    /// </summary>
     public static byte[] Of(ReplicaStatus leader)
     {
         var description = new GroupDescription { Group = leader.Membership.Group, FeatureLevel = leader.FeatureLevel };
@@ -61,10 +69,11 @@ internal sealed class GroupCatalogueGrain(
 {
     private const string Reminder = "wake the peers";
 
-    // A backstop for a cluster in which no silo looks after the groups: the reminder of one group activates the peers of all.
+    // A fallback for when no silo is supervising the groups. The reminder of this one group activates the peers of all
+    // groups.
     private const int Reminded = 0;
 
-    /// <summary>Orleans allows no shorter one.</summary>
+    /// <summary>The reminder period, which is the minimum that Orleans allows.</summary>
     private static readonly TimeSpan Period = TimeSpan.FromMinutes(1);
 
     public async Task TellAsync(byte[] description)
@@ -86,7 +95,7 @@ internal sealed class GroupCatalogueGrain(
 
     private async Task RemindAsync()
     {
-        // An application may have no reminders. The silos activate peers without them, too.
+        // The application may not have configured reminders. The silos also activate peers without them.
         if (ServiceProvider.GetService(typeof(IReminderRegistry)) is null)
             return;
         try

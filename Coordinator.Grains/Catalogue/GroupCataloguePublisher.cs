@@ -5,8 +5,7 @@ using Orleans;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Writes the members of each group that is led from here to the <see cref="IGroupCatalogueGrain"/>, when they have
-/// changed.
+/// Writes the members of each locally led group to its <see cref="IGroupCatalogueGrain"/> when they change.
 /// </summary>
 internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory grains, ILogger log)
 {

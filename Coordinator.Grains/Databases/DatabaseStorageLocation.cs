@@ -5,10 +5,11 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// A database as a location for new peers of a group, whichever silo runs them. Invariant: each of several databases has
-/// one lasting peer of each group; a database that all share has any number.
-/// </summary>
+/// <summary>A database as a location for new peers of a group, regardless of which silo runs them.</summary>
+/// <remarks>
+/// Invariant: with separate databases, each stores only one permanent peer per group. A shared database can store any
+/// number.
+/// </remarks>
 internal sealed class DatabaseStorageLocation(
     OrleansGroup group, OrleansGroups silo, string location, PeerDatabase database) : IPeerStorageLocation
 {

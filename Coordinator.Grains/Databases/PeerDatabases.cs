@@ -6,10 +6,13 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The databases that store peers, opened at first use and waited for as long as it takes. Thread-safe. Invariants: there
-/// is one <see cref="PeerDatabase"/> for each, shared by all groups, since it batches their writes; however many peers wait
-/// for a database that is unavailable, only one attempt at a time is made, and it delays no other database.
+/// The databases that store peers. Each is opened on first use and retried indefinitely. This type is thread-safe.
 /// </summary>
+/// <remarks>
+/// Invariants: all groups share one <see cref="PeerDatabase"/> per database, because it batches their writes. An
+/// unavailable database gets one connection attempt at a time, regardless of the number of waiting peers, and does not
+/// delay other databases.
+/// </remarks>
 internal sealed class PeerDatabases(
     OrleansGroupOptions options, PeerStorageLocations locations, TimeProvider time, ILoggerFactory logs, ILogger log) : IAsyncDisposable
 {
@@ -20,14 +23,14 @@ internal sealed class PeerDatabases(
     private readonly CancellationTokenSource _stopping = new();
     private readonly Dictionary<string, Task<PeerDatabase>> _open = [];
 
-    /// <summary>Null: it is not open yet.</summary>
+    /// <summary>Returns the database of a location, or <see langword="null"/> if it is not open yet.</summary>
     public PeerDatabase? Find(string location)
     {
         lock (_gate)
             return _open.GetValueOrDefault(NameOf(location)) is { IsCompletedSuccessfully: true } opened ? opened.Result : null;
     }
 
-    /// <summary>Until it is open.</summary>
+    /// <summary>Waits until the database of a location is open.</summary>
     public Task<PeerDatabase> OpenAsync(string location, CancellationToken cancellationToken)
     {
         string name = NameOf(location);
@@ -39,8 +42,11 @@ internal sealed class PeerDatabases(
         }
     }
 
-    /// <summary>Until the peer's database has told its storage id; null: it has no such peer.</summary>
-    /// <exception cref="CorruptRowException">Its row is damaged.</exception>
+    /// <summary>
+    /// Reads a peer's storage ID, retrying until the database responds. Returns <see langword="null"/> if the database
+    /// has no such peer.
+    /// </summary>
+    /// <exception cref="CorruptRowException">The peer's row is corrupt.</exception>
     public async Task<Guid?> StorageIdAsync(PeerKey key, PeerDatabase database, CancellationToken cancellationToken)
     {
         ExponentialBackoff backoff = new(RetryMin, RetryMax);
@@ -59,17 +65,20 @@ internal sealed class PeerDatabases(
     }
 
     /// <summary>
-    /// Whether to try again a database that cannot be used now. If one of several is refused, that costs one peer of each
-    /// group. If the only one is refused, no peer can run, and whoever has started the silo has to be told.
+    /// Returns whether to keep retrying a database after the given error. If one of several databases is rejected, each
+    /// group loses only one peer. If the shared database is rejected, no peer can run, so the error must fail the
+    /// silo's startup.
     /// </summary>
     public bool IsWaitedFor(Exception problem) =>
         DatabaseConnections.IsFault(problem) && !(locations.IsShared && problem is DatabaseRefusedException);
 
-    /// <summary>The names of those that can't be used now; "": the one that all peers share.</summary>
+    /// <summary>Returns the names of the unavailable databases. An empty name stands for the shared database.</summary>
     public IReadOnlyList<string> FindUnreached() =>
         [.. (locations.IsShared ? [""] : locations.Databases).Where(name => Find(name)?.Health is not { Available: true })];
 
-    /// <summary>Of all databases together. One that was never reached counts as not available.</summary>
+    /// <summary>
+    /// Returns the combined health of all databases. A database that was never reached counts as unavailable.
+    /// </summary>
     public DatabaseHealth Health()
     {
         string[] names = locations.IsShared ? [""] : [.. locations.Databases];

@@ -5,14 +5,16 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Which peers are known to this silo, and in which database each is stored: by the database's name, or as "peer 2" where
-/// all share one. Thread-safe. Invariant: what the membership says of a location wins over what was found in a database,
-/// because two leaders may each have made the next peer in another one. A peer that is not known here is looked for in the
-/// databases.
+/// Tracks the peers that this silo knows and the location of each. A location is a database name, or a label such as
+/// "peer 2" if all peers share one database. This type is thread-safe.
 /// </summary>
+/// <remarks>
+/// Invariant: the location in the membership takes precedence over one found in a database, because two leaders may
+/// each have created the next peer in a different database. An unknown peer is looked up in the databases.
+/// </remarks>
 internal sealed class PeerStorageLocations
 {
-    /// <summary>The grain type of peers. Registered in the grain directory, so it must never change.</summary>
+    /// <summary>The grain type of peers. It is stored in the grain directory, so it must never change.</summary>
     public const string GrainTypeName = "coordinator.peer";
 
     private readonly Lock _gate = new();
@@ -26,13 +28,13 @@ internal sealed class PeerStorageLocations
         _known = [.. Enumerable.Range(0, options.Groups).Select(_ => new SortedDictionary<PeerId, string>())];
     }
 
-    /// <summary>Whether all peers are in one database.</summary>
+    /// <summary>Whether all peers share one database.</summary>
     public bool IsShared { get; }
 
-    /// <summary>Their names; empty: all peers share one database.</summary>
+    /// <summary>The names of the databases. The list is empty if all peers share one database.</summary>
     public IReadOnlyList<string> Databases { get; }
 
-    /// <summary>The peers of all groups.</summary>
+    /// <summary>The known peers of all groups.</summary>
     public IReadOnlyList<PeerKey> Keys
     {
         get
@@ -47,14 +49,14 @@ internal sealed class PeerStorageLocations
         }
     }
 
-    /// <summary>In the order of their ids.</summary>
+    /// <summary>Returns the known peers of a group, sorted by ID.</summary>
     public IReadOnlyList<PeerId> PeersOf(int group)
     {
         lock (_gate)
             return [.. _known[group].Keys];
     }
 
-    /// <summary>Null: the peer is not known here.</summary>
+    /// <summary>Returns the peer's location, or <see langword="null"/> if the peer is unknown.</summary>
     public string? Find(PeerKey key)
     {
         lock (_gate)
@@ -67,15 +69,16 @@ internal sealed class PeerStorageLocations
             return [.. _known[group].Where(one => one.Value == location).Select(one => one.Key)];
     }
 
-    /// <summary>All databases, and whatever else the group's peers have for a location.</summary>
+    /// <summary>Returns all configured databases and any other locations of the group's peers.</summary>
     public IReadOnlyList<string> LocationsOf(int group)
     {
         lock (_gate)
             return [.. Databases.Concat(_known[group].Values).Distinct(StringComparer.Ordinal)];
     }
 
-    /// <param name="isListed">The membership says so.</param>
-    /// <returns>Whether that is new.</returns>
+    /// <summary>Records a peer's location.</summary>
+    /// <param name="isListed">Whether the location comes from the membership.</param>
+    /// <returns><see langword="true"/> if the location is new or has changed.</returns>
     public bool Learn(PeerKey key, string location, bool isListed = false)
     {
         lock (_gate)
@@ -91,7 +94,7 @@ internal sealed class PeerStorageLocations
         }
     }
 
-    /// <summary>For a peer that has left its group.</summary>
+    /// <summary>Removes a peer that has left its group.</summary>
     public void Forget(PeerKey key)
     {
         lock (_gate)
@@ -101,14 +104,14 @@ internal sealed class PeerStorageLocations
         }
     }
 
-    /// <summary>The location of a peer in the database that all share.</summary>
+    /// <summary>Returns the location name of a peer in the shared database.</summary>
     public static string SharedLocation(PeerId peer) => $"peer {peer}";
 
     public static string KeyOf(int group, PeerId peer) => $"{group}/{peer.Value}";
 
     public static GrainId GrainOf(int group, PeerId peer) => GrainId.Create(GrainTypeName, KeyOf(group, peer));
 
-    /// <summary>Null: it is not the key of a peer.</summary>
+    /// <summary>Parses a grain key, or returns <see langword="null"/> if it is not the key of a peer.</summary>
     public static PeerKey? ParseKey(string key) =>
         key.Split('/') is [var group, var peer] && int.TryParse(group, out int groupId) && long.TryParse(peer, out long peerId)
             ? new PeerKey(groupId, new PeerId(peerId))

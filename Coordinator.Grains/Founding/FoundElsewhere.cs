@@ -1,6 +1,8 @@
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>What another live silo says of the cluster.</summary>
-/// <param name="IsBefore">Its address comes before that of this silo.</param>
-/// <param name="ClusterId">The one that it has found; null: none yet, or no answer.</param>
+/// <summary>Another live silo's report of which cluster it runs.</summary>
+/// <param name="IsBefore">Whether that silo's address sorts before this silo's address.</param>
+/// <param name="ClusterId">
+/// The cluster that the silo has found, or <see langword="null"/> if it has found none or did not respond.
+/// </param>
 internal readonly record struct FoundElsewhere(string Silo, bool IsBefore, bool Answers, Guid? ClusterId);

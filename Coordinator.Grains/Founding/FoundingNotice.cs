@@ -2,13 +2,16 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Says what the founding waits for: on the status page while it is so, and once in the log.</summary>
-/// <param name="notice">Receives it for the status page; null: nothing.</param>
+/// <summary>
+/// Reports why the bootstrap is waiting. Each reason is logged once and is shown on the status page while it applies.
+/// </summary>
+/// <param name="notice">Receives the reason for the status page, or <see langword="null"/> to clear it.</param>
 internal sealed class FoundingNotice(Action<string?> notice, ILogger log)
 {
     private string? _told;
 
-    /// <param name="why">Null: it waits for nothing.</param>
+    /// <summary>Updates the reason.</summary>
+    /// <param name="why">The reason, or <see langword="null"/> if the bootstrap is not waiting.</param>
     public void Tell(string? why)
     {
         if (why == _told)

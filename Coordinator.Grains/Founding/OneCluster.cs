@@ -1,48 +1,58 @@
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// Compares what this silo's databases hold with what the other silos run. Invariant: all silos of an application take part in one
-/// cluster. One that is configured with another database, as with a PostgreSQL on its own machine, neither founds a second cluster nor
-/// runs one: both would grant the same locks.
-/// </summary>
-/// <param name="askOthers">Asks the other silos which cluster they have found.</param>
+/// <summary>Compares the cluster in this silo's databases with the cluster that the other silos run.</summary>
+/// <remarks>
+/// Invariant: all silos of an application belong to one cluster. A silo that is configured with a different database,
+/// such as a local PostgreSQL server, neither bootstraps nor runs a second cluster, because both clusters would grant
+/// the same locks.
+/// </remarks>
+/// <param name="askOthers">Queries which cluster each other silo has found.</param>
 internal sealed class OneCluster(
     Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice, TimeProvider time)
 {
-    /// <summary>How long silos whose addresses come before this one's may take to found the cluster: they may be unable to.</summary>
+    /// <summary>
+    /// How long to wait for silos with lower addresses to bootstrap the cluster, in case they are unable to.
+    /// </summary>
     private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(20);
 
     private long? _startedAt;
     private Guid? _seen;
 
-    /// <summary>Whether this silo, whose databases are empty, may found a cluster; false: it looks at them again first.</summary>
-    /// <exception cref="GroupStartException">Another silo runs one that is not in these databases.</exception>
+    /// <summary>
+    /// Returns whether this silo, whose databases are empty, may bootstrap a cluster. After <see langword="false"/>,
+    /// the caller must read the databases again.
+    /// </summary>
+    /// <exception cref="GroupStartException">Another silo runs a cluster that is not in these databases.</exception>
     public async Task<bool> MayFoundAsync(CancellationToken cancellationToken)
     {
         IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
         if (others.FirstOrDefault(other => other.ClusterId is not null) is { ClusterId: { } running } runs)
         {
-            // It may have been founded in these databases since they were read.
+            // Fail only on the second observation, because the cluster may have been bootstrapped in these databases
+            // after they were read.
             if (_seen == running)
             {
                 throw new GroupStartException(
-                    $"Silo {runs.Silo} runs cluster {running}, and the database that this silo is configured with is empty: it has to be the same "
-                    + "for all silos. Correct the connection string.");
+                    $"Silo {runs.Silo} runs cluster {running}, but this silo's database is empty. All silos must use the same database. Correct the connection string.");
             }
             _seen = running;
             return false;
         }
         if (others.FirstOrDefault(other => !other.Answers) is { Silo: { } silent })
-            return Wait($"The database is empty, and silo {silent}, which may run the cluster, does not answer.");
-        // Several that start at once, each with an empty database of its own, would found as many clusters.
+            return Wait($"The database is empty, and silo {silent}, which may already run the cluster, is not responding.");
+        // Wait for silos with lower addresses. Otherwise, silos that start together with separate empty databases would
+        // each bootstrap a cluster.
         _startedAt ??= time.GetTimestamp();
         if (others.FirstOrDefault(other => other.IsBefore) is { Silo: { } first } && time.GetElapsedTime(_startedAt.Value) < TurnMax)
-            return Wait($"Silo {first} founds the cluster.");
+            return Wait($"Waiting for silo {first} to bootstrap the cluster.");
         notice.Tell(null);
         return true;
     }
 
-    /// <exception cref="GroupStartException">Another silo runs another cluster than the one of this silo's databases.</exception>
+    /// <summary>Verifies that no other silo runs a different cluster.</summary>
+    /// <exception cref="GroupStartException">
+    /// Another silo runs a cluster other than the one in this silo's databases.
+    /// </exception>
     public async Task CheckAsync(Guid own, CancellationToken cancellationToken)
     {
         foreach (FoundElsewhere other in await askOthers(cancellationToken))
@@ -50,9 +60,7 @@ internal sealed class OneCluster(
             if (other.ClusterId is { } running && running != own)
             {
                 throw new GroupStartException(
-                    $"Silo {other.Silo} runs cluster {running}, and the database that this silo is configured with holds cluster {own}: it has to be "
-                    + "the same for all silos. Correct the connection string of the one that is wrong; if the other cluster has had its time, stop "
-                    + "its silos first.");
+                    $"Silo {other.Silo} runs cluster {running}, but this silo's database contains cluster {own}. All silos must use the same database. Correct the connection string of the misconfigured silo. If the other cluster is obsolete, stop its silos first.");
             }
         }
         notice.Tell(null);

@@ -6,23 +6,25 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// Founding where there are several databases. Invariant: to found a cluster all of them must be reached; to join one, it
-/// is enough to reach one that knows it, and the others follow as soon as they are reached.
-/// </summary>
+/// <summary>Bootstraps or joins a cluster whose peers are in separate databases.</summary>
+/// <remarks>
+/// Invariant: a bootstrap requires all databases to be reachable. Joining requires only one database that knows the
+/// cluster, and the others are initialized when they become reachable.
+/// </remarks>
 internal sealed partial class OrleansFounding
 {
-    /// <summary>How long the other databases are waited for, once one has said which cluster it is.</summary>
+    /// <summary>How long to wait for the remaining databases when one database already knows the cluster.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
     private readonly Dictionary<string, Task<StoredSilo>> _claiming = new(StringComparer.Ordinal);
 
-    /// <summary>Settles the databases that could not be reached when the cluster was found.</summary>
+    /// <summary>Initializes the databases that were unreachable when this silo joined the cluster.</summary>
     public Task FollowAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_late.Select(claim => FollowAsync(claim, cancellationToken)));
 
     /// <summary>
-    /// What is to be stored in a database together with its first peer; null: it already belongs to the cluster.
+    /// Returns the cluster data to store with a database's first peer, or <see langword="null"/> if the database
+    /// already belongs to the cluster.
     /// </summary>
     public async Task<JoiningCluster?> JoiningAsync(string location, PeerDatabase database, CancellationToken cancellationToken)
     {
@@ -33,10 +35,11 @@ internal sealed partial class OrleansFounding
             new Guid(_bootstrap!.ClusterId.Span), options.Groups, stored with { Bootstrap = _bootstrap.ToByteArray() });
     }
 
-    /// <returns>As <see cref="SettleSharedAsync"/>.</returns>
+    /// <summary>Makes one attempt to find or bootstrap the cluster in separate databases.</summary>
+    /// <returns>The same as <see cref="SettleSharedAsync"/>.</returns>
     private async Task<Guid?> SettleApartAsync(CancellationToken cancellationToken)
     {
-        // An earlier attempt that still waits for its database goes on.
+        // Reuse an earlier attempt that is still waiting for its database.
         foreach (string location in locations.Databases)
         {
             if (_claiming.GetValueOrDefault(location) is not { IsCompleted: false })
@@ -63,7 +66,8 @@ internal sealed partial class OrleansFounding
             }
             catch (Exception e) when (e is not AlreadyBootstrappedException && DatabaseConnections.IsFault(e))
             {
-                // A damaged or failing database is retried like an unreachable one. The other databases may be a quorum.
+                // A corrupt or failing database is retried like an unreachable one, because the other databases may
+                // form a quorum.
                 OrleansLog.DatabaseWaits(log, location.SiloId, e.Message);
             }
         }
@@ -73,8 +77,13 @@ internal sealed partial class OrleansFounding
         return new Guid(bootstrap.ClusterId.Span);
     }
 
-    /// <summary>Returns all databases; or, if one of them knows the cluster, those that are reached in time.</summary>
-    /// <exception cref="Exception">One could not be read, and no other knows the cluster: all have to be asked again.</exception>
+    /// <summary>
+    /// Returns the silo rows of all databases. If one database knows the cluster, returns only those that respond in
+    /// time.
+    /// </summary>
+    /// <exception cref="Exception">
+    /// A database could not be read and no other database knows the cluster, so all must be queried again.
+    /// </exception>
     internal static async Task<List<StoredSilo>> GatherAsync(
         Claim[] claims, TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
@@ -83,16 +92,17 @@ internal sealed partial class OrleansFounding
         while (true)
         {
             Task<StoredSilo>[] ended = [.. claims.Select(claim => claim.Stored).Where(claim => claim.IsCompleted)];
-            // A database that cannot be reached is tried again later; one that is refused is an error of configuration.
+            // An unreachable database is retried later, but a rejected one is a configuration error.
             foreach (Task<StoredSilo> failed in ended.Where(claim => claim.Exception?.InnerException is GroupStartException))
                 await failed;
             List<StoredSilo> stored = [.. ended.Where(claim => claim.IsCompletedSuccessfully).Select(claim => claim.Result)];
             if (stored.Count == claims.Length || stored.Any(one => one.Bootstrap is not null))
                 return stored;
-            // One that has failed once may know the cluster, and answer now: the next attempt asks it again.
+            // A database that failed may know the cluster and be available again. Throw so that the next attempt
+            // queries it.
             foreach (Task<StoredSilo> failed in ended.Where(claim => !claim.IsCompletedSuccessfully))
                 await failed;
-            OrleansLog.FoundingWaits(log, "No database that is reached knows the cluster; if it is new, it is founded when all are.");
+            OrleansLog.FoundingWaits(log, "No reachable database knows the cluster. A new cluster is bootstrapped when all databases are reachable.");
             await Task.WhenAny(claims.Select(claim => claim.Stored).Where(claim => !claim.IsCompleted));
         }
     }
@@ -133,20 +143,20 @@ internal sealed partial class OrleansFounding
     private static async Task<StoredSilo> ClaimAsync(string location, PeerDatabase database, CancellationToken cancellationToken)
     {
         StoredSilo claimed = await database.ClaimForSiloAsync(location, cancellationToken)
-            ?? throw new GroupStartException($"Database {location} holds the cluster of an embedded host, or of peers that share it.");
+            ?? throw new GroupStartException($"Database {location} already contains the cluster of an embedded host or a cluster that uses a shared database.");
         return claimed.SiloId == location
             ? claimed
-            : throw new GroupStartException($"Database {location} is that of {claimed.SiloId}: correct the names of the databases.");
+            : throw new GroupStartException($"Database {location} was initialized under the name {claimed.SiloId}. Correct the database names in the configuration.");
     }
 
-    /// <returns>Null: another silo may run one, or be about to found it.</returns>
+    /// <summary>Bootstraps a new cluster in the empty databases.</summary>
+    /// <returns><see langword="null"/> if another silo may be running a cluster or is about to bootstrap one.</returns>
     private async Task<ClusterBootstrap?> FoundAsync(List<StoredSilo> stored, CancellationToken cancellationToken)
     {
         if (stored.Count % 2 == 0)
         {
             throw new GroupStartException(
-                $"A new cluster is founded with an odd number of databases, and {stored.Count} are configured: an even one survives "
-                + "no more failures. Further ones can be added later.");
+                $"A new cluster requires an odd number of databases, but {stored.Count} are configured. An even number tolerates no additional failures. You can add more databases later.");
         }
         restore.SawNone();
         if (await EarlierStorage.ProblemOfFoundingAsync(witness, restores: options.Restore is not null, cancellationToken) is { } emptied)
@@ -156,7 +166,7 @@ internal sealed partial class OrleansFounding
         DateTimeOffset[] times = await Task.WhenAll(stored.Select(async location =>
             await (await databases.OpenAsync(location.SiloId, cancellationToken)).ReadLatestTimeAsync(cancellationToken)));
         ClusterBootstrap bootstrap = _bootstrapper.Plan([.. stored.Select(location => (location.SiloId, location.StorageId))], times.Max());
-        // This write decides: a silo that comes second is refused, and joins this cluster instead.
+        // This write decides the race. A silo that comes second is rejected and joins this cluster instead.
         await HandOnAsync(stored[0], bootstrap, cancellationToken);
         stored[0] = stored[0] with { Bootstrap = bootstrap.ToByteArray() };
         HostLog.ClusterFounded(log, new Guid(bootstrap.ClusterId.Span), options.Groups, options.Groups * stored.Count);
@@ -164,7 +174,9 @@ internal sealed partial class OrleansFounding
         return bootstrap;
     }
 
-    /// <summary>Whether this silo is part of the cluster, and able to give these databases their parts, where that is due.</summary>
+    /// <summary>
+    /// Returns whether this silo may join the cluster and can create the initial peers that these databases still lack.
+    /// </summary>
     private async Task<bool> AgreesAsync(
         ClusterBootstrap bootstrap, IReadOnlyList<StoredSilo> stored, CancellationToken cancellationToken)
     {
@@ -175,14 +187,16 @@ internal sealed partial class OrleansFounding
         return await restore.AgreesAsync(bootstrap, with, lacking, cancellationToken);
     }
 
-    /// <summary>Gives a database its part in the cluster if that is due, and reads which peers it has.</summary>
+    /// <summary>
+    /// Stores a database's initial peers if they are still missing, and reads which peers it contains.
+    /// </summary>
     private async Task SettleAsync(StoredSilo location, CancellationToken cancellationToken)
     {
         ClusterBootstrap bootstrap = _bootstrap!;
         if (location.Bootstrap is null)
             await HandOnAsync(location, bootstrap, cancellationToken);
         else if (!ClusterBootstrap.Parser.ParseFrom(location.Bootstrap).ClusterId.Equals(bootstrap.ClusterId))
-            throw new GroupStartException("The configured databases belong to two different clusters.");
+            throw new GroupStartException("The configured databases belong to different clusters.");
         PeerDatabase database = await databases.OpenAsync(location.SiloId, cancellationToken);
         foreach (StoredPeer peer in (await database.ReadClusterAsync(cancellationToken))?.Peers ?? [])
             locations.Learn(peer.Key, location.SiloId);
@@ -190,12 +204,12 @@ internal sealed partial class OrleansFounding
     }
 
     /// <summary>
-    /// Only if the storage id is the one that the cluster was founded with: an emptied database has lost its peers for
-    /// good.
+    /// Stores a database's initial peers, but only if its storage ID is the one in the bootstrap record. An emptied
+    /// database has lost its peers permanently.
     /// </summary>
     private async Task HandOnAsync(StoredSilo location, ClusterBootstrap bootstrap, CancellationToken cancellationToken)
     {
-        // It was added to the list later.
+        // The database was added to the configuration after the bootstrap.
         if (GroupBootstrap.FirstPeersOf(bootstrap, location.SiloId).Count == 0)
             return;
         if (!GroupBootstrap.Lists(bootstrap, location))
@@ -208,13 +222,14 @@ internal sealed partial class OrleansFounding
         await _bootstrapper.StorePartAsync(database, location, bootstrap, own, cancellationToken);
     }
 
-    /// <summary>For a database that is not reached: assumes the peers that it was founded with.</summary>
+    /// <summary>Assumes that an unreachable database still contains its initial peers.</summary>
     private void LearnFounded(string location)
     {
         foreach (PeerKey peer in GroupBootstrap.FirstPeersOf(_bootstrap!, location))
             locations.Learn(peer, location);
     }
 
-    /// <param name="Stored">Completes when the database is reached, with what it says of itself.</param>
+    /// <summary>A pending claim of one database.</summary>
+    /// <param name="Stored">Completes with the database's silo row once the database is reachable.</param>
     internal sealed record Claim(string Place, Task<StoredSilo> Stored);
 }

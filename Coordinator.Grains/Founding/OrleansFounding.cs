@@ -8,11 +8,14 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// How the databases get the first peers of all groups (rule 1). Every silo may do it, several at once. Invariants: in a
-/// database that all peers share, one transaction founds the groups. Otherwise the first database in the order of names
-/// decides, by a row that is written once, only when all databases are reached and none knows of a cluster, and only for
-/// the storage ids that were read then. A database that has been emptied since has another id, and gets nothing.
+/// Creates the initial peers of all groups in the databases (rule 1). Any number of silos can run this concurrently.
 /// </summary>
+/// <remarks>
+/// Invariants: in a shared database, one transaction bootstraps all groups. With separate databases, a write-once row
+/// in the first database by name decides. That row is written only when all databases are reachable and none knows a
+/// cluster, and it lists the storage IDs that were read at that time. A database that was emptied since then has a
+/// different ID and gets no peers.
+/// </remarks>
 internal sealed partial class OrleansFounding(
     PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, OrleansRestore restore, OneCluster one,
     WitnessOptions witness, TimeProvider time, ILogger log)
@@ -26,15 +29,21 @@ internal sealed partial class OrleansFounding(
     private volatile ByteString? _found;
     private volatile bool _isFounded;
 
-    /// <summary>The id of the databases' cluster, which is told to the other silos before it is compared with theirs; null: none is known.</summary>
+    /// <summary>
+    /// The ID of the cluster in the databases, or <see langword="null"/> if it is not known. It is published to the
+    /// other silos before it is compared with theirs.
+    /// </summary>
     public ByteString? Found => _found;
 
-    /// <summary>Whether the database belongs to the cluster, or may come to, and its peers are known here.</summary>
+    /// <summary>
+    /// Returns whether the database belongs to the cluster or can join it, and this silo has read its peers.
+    /// </summary>
     public bool IsSettled(string location) => locations.IsShared ? _isFounded : _settled.ContainsKey(location);
 
     /// <summary>Waits until the cluster is known.</summary>
     /// <exception cref="GroupStartException">
-    /// What is stored is not this cluster, has another number of groups, or was made of something else than is to be restored.
+    /// The stored cluster is the wrong one, has a different number of groups, or was not created from the snapshots to
+    /// be restored.
     /// </exception>
     public async Task<Guid> SettleAsync(CancellationToken cancellationToken)
     {
@@ -47,7 +56,7 @@ internal sealed partial class OrleansFounding(
                     : await SettleApartAsync(cancellationToken);
                 if (settled is { } clusterId)
                 {
-                    // First told, then compared: of two that do so at once, one hears of the other's.
+                    // Publish before comparing, so that at least one of two concurrent silos sees the other's cluster.
                     _found = ByteString.CopyFrom(clusterId.ToByteArray());
                     await one.CheckAsync(clusterId, cancellationToken);
                     _isFounded = true;
@@ -61,15 +70,16 @@ internal sealed partial class OrleansFounding(
             }
             catch (Exception e) when (databases.IsWaitedFor(e) || e is AlreadyBootstrappedException)
             {
-                // Another silo was first, or the write may have been committed all the same: read what is stored again.
+                // Another silo won the race, or the write may have committed despite the error. Reload the stored
+                // state.
                 OrleansLog.FoundingWaits(log, e.Message);
             }
             await Task.Delay(AskAgain, time, cancellationToken);
         }
     }
 
-    /// <summary>Looks in the databases for a peer that another silo has made.</summary>
-    /// <returns>Whether all databases were asked.</returns>
+    /// <summary>Searches the databases for a peer that another silo has created.</summary>
+    /// <returns><see langword="true"/> if all databases could be queried.</returns>
     public async Task<bool> LearnStoredAsync(PeerKey key, CancellationToken cancellationToken)
     {
         bool isEverywhere = true;
@@ -93,12 +103,13 @@ internal sealed partial class OrleansFounding(
         return isEverywhere;
     }
 
-    /// <returns>Null: it waits for another silo, as it says.</returns>
+    /// <summary>Makes one attempt to find or bootstrap the cluster in the shared database.</summary>
+    /// <returns>The cluster ID, or <see langword="null"/> if this silo must wait for another silo.</returns>
     private async Task<Guid?> SettleSharedAsync(CancellationToken cancellationToken)
     {
-        PeerDatabase database = await databases.OpenAsync("shared by all", cancellationToken);
+        PeerDatabase database = await databases.OpenAsync("(shared)", cancellationToken);
         if (await database.ReadSiloAsync(cancellationToken) is { } silo)
-            throw new GroupStartException($"The database is that of silo or place {silo.SiloId}: it is not shared by all peers.");
+            throw new GroupStartException($"The database cannot be shared by all peers, because it already belongs to the silo or named database {silo.SiloId}.");
         if (await database.ReadClusterAsync(cancellationToken) is { } stored)
         {
             if (stored.Groups != options.Groups)
@@ -113,7 +124,8 @@ internal sealed partial class OrleansFounding(
             if (KnownCluster.Problem(witness, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
                 throw new GroupStartException(exchanged);
             KnownCluster.Remember(witness, stored.ClusterId);
-            // Storage is trusted for this start only: old witnesses must not speak against a peer that runs here later.
+            // Storage is trusted only for this start, so delete old durability markers that would later quarantine a
+            // peer on this silo.
             foreach (StoredPeer peer in witness.TrustStorage ? stored.Peers : [])
                 await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, witness, log, cancellationToken);
             LearnShared(stored.Peers.Select(peer => peer.Key));

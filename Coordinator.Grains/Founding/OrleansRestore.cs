@@ -4,31 +4,35 @@ using Coordinator.Grains.Storage;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// Compares what this silo is told to restore with the cluster that its databases know. Invariants: the silo joins no
-/// cluster that was made of anything else; a restore of an earlier start is never taken for the present one; a silo that
-/// has no snapshot files makes no peers of a cluster that was restored from some.
-/// </summary>
-/// <param name="askOthers">Asks the other silos which cluster they have found.</param>
+/// <summary>Compares this silo's restore options with the cluster in its databases.</summary>
+/// <remarks>
+/// Invariants: the silo never joins a cluster that was created from something else. A restore by an earlier start is
+/// never mistaken for the current one. A silo without the snapshot files never creates initial peers of a restored
+/// cluster.
+/// </remarks>
+/// <param name="askOthers">Queries which cluster each other silo has found.</param>
 internal sealed class OrleansRestore(
     ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice)
 {
     private bool _isOfThisStart;
 
-    /// <summary>Null: there is nothing to restore.</summary>
+    /// <summary>The restore options, or <see langword="null"/> if nothing is to be restored.</summary>
     public RestoreOrder? Order { get; } = RestoredBootstrap.OrderOf(restore);
 
-    /// <summary>Of the cluster whose peers are all in this database.</summary>
+    /// <summary>Reads the restore options that the cluster in a shared database was created with, if any.</summary>
     public static async Task<RestoreOrder?> ReadAsync(PeerDatabase database, CancellationToken cancellationToken) =>
         await database.ReadRestoredAsync(cancellationToken) is { } stored ? RestoreOrder.Parser.ParseFrom(stored) : null;
 
-    /// <summary>No cluster exists: one that is made from now on is of this start.</summary>
+    /// <summary>Records that no cluster exists yet, so any cluster that appears later belongs to this start.</summary>
     public void SawNone() => _isOfThisStart = true;
 
-    /// <summary>Whether the silo joins the cluster; false: it has to wait, and has said for what.</summary>
-    /// <param name="with">Databases that have their peers.</param>
-    /// <param name="lacking">Databases that the cluster lists, and that have no peers yet.</param>
-    /// <exception cref="GroupStartException">It never takes part in this one.</exception>
+    /// <summary>
+    /// Returns whether the silo can join the cluster. If it must wait, the method reports the reason and returns
+    /// <see langword="false"/>.
+    /// </summary>
+    /// <param name="with">The databases that already have their peers.</param>
+    /// <param name="lacking">The databases that the cluster lists but that have no peers yet.</param>
+    /// <exception cref="GroupStartException">The silo can never join this cluster.</exception>
     public async Task<bool> AgreesAsync(
         ClusterBootstrap cluster, IReadOnlyList<PeerDatabase> with, IReadOnlyList<string> lacking, CancellationToken cancellationToken)
     {
@@ -41,25 +45,27 @@ internal sealed class OrleansRestore(
         return waits is null;
     }
 
-    /// <summary>For a cluster that was made of the files that this silo is to restore.</summary>
+    /// <summary>
+    /// Returns the reason to wait before joining a cluster that was restored from this silo's snapshot files, or
+    /// <see langword="null"/> if the silo can join.
+    /// </summary>
     private async Task<string?> WaitsForOthersAsync(
         ClusterBootstrap cluster, IReadOnlyList<PeerDatabase> with, IReadOnlyList<string> lacking, CancellationToken cancellationToken)
     {
         _isOfThisStart = _isOfThisStart || lacking.Count > 0 || !await IsLedAsync(with, cancellationToken);
         if (_isOfThisStart)
             return null;
-        // Some peer has led the group, so its silo had found the cluster: if that silo is alive, it says so.
+        // A group has had a leader, so that leader's silo had found the cluster. If the silo is still alive, it reports
+        // the cluster.
         var clusterId = new Guid(cluster.ClusterId.Span);
         IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
         _isOfThisStart = others.Any(other => other.ClusterId == clusterId);
         if (_isOfThisStart)
             return null;
         return others.Where(other => !other.Answers).Select(other => other.Silo).FirstOrDefault() is { } silent
-            ? $"Cluster {clusterId} has been made of these files already, and silo {silent}, which may run it, does not answer. If no "
-                + "silo runs, start this one without --restore."
+            ? $"Cluster {clusterId} was already restored from these files, and silo {silent}, which may be running it, is not responding. If no silo is running, start this one without --restore."
             : throw new GroupStartException(
-                $"There is cluster {clusterId} already, which an earlier start has made of these files, and no other silo runs it: "
-                + "start without --restore.");
+                $"An earlier start already restored cluster {clusterId} from these files, and no other silo is running it. Start without --restore.");
     }
 
     private static async Task<bool> IsLedAsync(IReadOnlyList<PeerDatabase> databases, CancellationToken cancellationToken)

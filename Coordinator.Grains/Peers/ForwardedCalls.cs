@@ -5,19 +5,26 @@ using Coordinator.Contracts;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Requests that this silo has forwarded, and those of other silos that are open here. When a connection between two silos that
-/// live is reset, Orleans tells nobody whose answer was on its way: a wait for a lock would go on for a day. So silos ask each other
-/// what is still open. Thread-safe. Invariant: a request counts as lost only after all silos have said twice that it is open nowhere;
-/// one that is on its way to its silo, or answered a moment ago, is not found once.
+/// Tracks the requests that this silo has forwarded and the forwarded requests that it is serving. This type is
+/// thread-safe.
 /// </summary>
+/// <remarks>
+/// When a connection between two live silos is reset, Orleans does not fail the calls whose responses were in transit,
+/// so a lock wait could hang for a day. The silos therefore query each other for pending requests.
+/// <para>Invariant: a request counts as lost only after two consecutive checks found it on no silo. A single check can
+/// miss a request that is in transit or has just completed.</para>
+/// </remarks>
 internal sealed class ForwardedCalls
 {
     private readonly ConcurrentDictionary<long, Sent> _sent = [];
     private readonly ConcurrentDictionary<long, bool> _open = [];
     private long _last = Random.Shared.NextInt64();
 
-    /// <param name="ask">Sends the request, once.</param>
-    /// <exception cref="TimeoutException">It was lost, or its answer: it may have been executed.</exception>
+    /// <summary>Forwards a request and tracks it until it completes.</summary>
+    /// <param name="ask">Sends the request without retrying.</param>
+    /// <exception cref="TimeoutException">
+    /// The request or its response was lost. The request may have been executed.
+    /// </exception>
     public async Task<byte[]> SendAsync(
         ForwardedRequest request, Func<ForwardedRequest, CancellationToken, Task<byte[]>> ask, CancellationToken abandoned)
     {
@@ -31,7 +38,7 @@ internal sealed class ForwardedCalls
         }
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested && sent.Lost.IsCancellationRequested)
         {
-            throw new TimeoutException("It was lost on the way, or its answer.");
+            throw new TimeoutException("The request or its response was lost in transit.");
         }
         finally
         {
@@ -39,7 +46,7 @@ internal sealed class ForwardedCalls
         }
     }
 
-    /// <summary>Serves another silo's request, which is open until the task ends.</summary>
+    /// <summary>Serves another silo's request, and tracks it as pending until it completes.</summary>
     public async Task<ForwardedAnswer> ServeAsync(long number, Func<Task<ForwardedAnswer>> serve)
     {
         _open[number] = true;
@@ -53,14 +60,17 @@ internal sealed class ForwardedCalls
         }
     }
 
-    /// <summary>Those of the requests that are open here.</summary>
+    /// <summary>Returns the request numbers that are pending on this silo.</summary>
     public long[] FindOpen(long[] numbers) => [.. numbers.Where(_open.ContainsKey)];
 
-    /// <summary>Ends requests that are lost. Called periodically, by one caller at a time.</summary>
-    /// <param name="askAll">Returns those that are open in any other silo; null: one of them has not answered.</param>
+    /// <summary>Fails the requests that were lost. Call this method periodically, and not concurrently.</summary>
+    /// <param name="askAll">
+    /// Returns the request numbers that are pending on any other silo, or <see langword="null"/> if a silo did not
+    /// respond.
+    /// </param>
     public async Task CheckAsync(Func<long[], Task<long[]?>> askAll)
     {
-        // Only those that were there at the last check: most are answered by now.
+        // Check only requests that were already pending at the previous check, because most requests complete sooner.
         long[] old = [.. _sent.Where(one => one.Value.IsSeen).Select(one => one.Key)];
         foreach (Sent sent in _sent.Values)
             sent.IsSeen = true;
@@ -80,15 +90,15 @@ internal sealed class ForwardedCalls
         }
     }
 
-    [SuppressMessage("Reliability", "CA1001", Justification = "Its source has no timer, and no wait handle is used.")]
+    [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is never used.")]
     private sealed class Sent
     {
         public CancellationTokenSource Lost { get; } = new();
 
-        /// <summary>It was open at a check.</summary>
+        /// <summary>Whether the request was already pending at an earlier check.</summary>
         public bool IsSeen { get; set; }
 
-        /// <summary>It was open nowhere at the last check.</summary>
+        /// <summary>Whether the last check found the request on no silo.</summary>
         public bool IsMissed { get; set; }
     }
 }

@@ -7,10 +7,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// A peer in this silo, from its grain's activation to its deactivation: waits until its tombstone expires, activates its
-/// storage, however long that takes, and runs its <see cref="PeerLoop"/>. Invariants: the loop runs only on an activation
-/// that has committed (rule 2); a peer that was fenced off leaves a tombstone, and its grain is deactivated.
+/// Manages a peer on this silo from the activation of its grain to the deactivation. It waits for any tombstone to
+/// expire, activates the peer's storage without a timeout, and runs the <see cref="PeerLoop"/>.
 /// </summary>
+/// <remarks>
+/// Invariants: the loop runs only after the activation has committed (rule 2). A peer that was fenced off leaves a
+/// tombstone, and its grain is deactivated.
+/// </remarks>
 internal sealed class HostedPeer : IAsyncDisposable
 {
     private readonly OrleansGroup _group;
@@ -25,8 +28,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     private long _ranSince;
     private int _isOver;
 
-    /// <param name="leave">Deactivates the grain; must not block.</param>
-    /// <param name="move">Migrates the grain to that silo, if possible; must not block.</param>
+    /// <param name="leave">Deactivates the grain. Must not block.</param>
+    /// <param name="move">Migrates the grain to the given silo if possible. Must not block.</param>
     public HostedPeer(OrleansGroup group, PeerKey key, Action<string> leave, Action<SiloAddress> move, ILogger log)
     {
         _group = group;
@@ -34,11 +37,11 @@ internal sealed class HostedPeer : IAsyncDisposable
         _move = move;
         _log = log;
         Key = key;
-        // Without the execution context of the call that happened to activate the grain.
+        // Do not capture the execution context of the call that happened to activate the grain.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         _start = new Task<Task>(BeginAsync, TaskCreationOptions.DenyChildAttach);
         _beginning = _start.Unwrap();
-        // Not on the grain's scheduler, which may end first.
+        // Do not run on the grain's scheduler, which may shut down first.
         _stop = new Lazy<Task>(() => Task.Run(StopAsync));
     }
 
@@ -48,29 +51,35 @@ internal sealed class HostedPeer : IAsyncDisposable
 
     public bool Runs => _loop is not null;
 
-    /// <summary>Called once, when its group lists it: before that the group would miss both that it runs and that it has stopped.</summary>
+    /// <summary>
+    /// Starts the peer. Call this method once, after the group has registered the peer, so that the group observes its
+    /// start and stop.
+    /// </summary>
     public void Start() => _start.Start(TaskScheduler.Default);
 
-    /// <summary>False: the peer does not run, or its inbox is full; the message is lost.</summary>
+    /// <summary>
+    /// Queues a message. Returns <see langword="false"/> and drops the message if the peer is not running or its inbox
+    /// is full.
+    /// </summary>
     public bool TryPost(Envelope envelope) => _loop?.TryPost(envelope) ?? false;
 
-    /// <summary>Role, leader or service of the peer has changed; does not block.</summary>
+    /// <summary>Handles a change of the peer's role, leader or service state. Does not block.</summary>
     public void Changed()
     {
         if (_loop is { Status: { Service: ServiceState.Stopped } status }
             && status.Detail is not (PeerLoop.OrderlyStop or PeerLoop.HasLeft))
         {
-            GiveUp(status.Detail ?? "It has stopped.");
+            GiveUp(status.Detail ?? "The peer has stopped.");
         }
         else if (_loop is { IsToBeRenewed: true } outdated && Interlocked.Exchange(ref _isOver, 1) == 0)
         {
-            BeginLeaving(outdated.Status.Detail ?? "Its storage is old.");
+            BeginLeaving(outdated.Status.Detail ?? "The peer's storage is outdated.");
         }
     }
 
     /// <summary>
-    /// Stops the peer, then deactivates its grain. In this order, because Orleans waits for a grain's open calls before it
-    /// deactivates it, and a call that waits for a lock is only answered when the loop stops.
+    /// Stops the peer and then deactivates its grain. The order matters, because Orleans waits for pending calls before
+    /// deactivating a grain, and a call that waits for a lock completes only when the loop stops.
     /// </summary>
     public async Task LeaveAsync(string why)
     {
@@ -79,8 +88,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the peer and migrates its grain to another silo. After a mere deactivation, the next message of a silo that
-    /// has not heard of it would activate the peer here again.
+    /// Stops the peer and migrates its grain to another silo. Deactivation alone is not enough, because the next
+    /// message from a silo with a stale directory cache would reactivate the peer here.
     /// </summary>
     public async Task MoveAsync(SiloAddress to)
     {
@@ -88,10 +97,13 @@ internal sealed class HostedPeer : IAsyncDisposable
         _move(to);
     }
 
-    /// <summary>For each caller it ends when the peer has stopped.</summary>
+    /// <summary>Stops the peer. Every caller's task completes when the peer has stopped.</summary>
     public ValueTask DisposeAsync() => new(_stop.Value);
 
-    /// <summary>Orleans does not tell a grain of its end if that comes while it is activated, or if its activation fails.</summary>
+    /// <summary>
+    /// Stops the peer when its grain is deactivated. Orleans does not notify a grain that is deactivated during its
+    /// activation or whose activation fails.
+    /// </summary>
     public async Task StopAfterAsync(Task grainEnded)
     {
         await grainEnded.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -126,11 +138,11 @@ internal sealed class HostedPeer : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The grain is deactivated before the peer has started.
+            // The grain was deactivated before the peer started.
         }
         catch (GroupStartException) when (_group.HasLeft(Key.Peer))
         {
-            // A late message has activated the grain of a peer that has left.
+            // A late message activated the grain of a peer that has left the group.
             BeginLeaving(PeerLoop.HasLeft);
         }
         catch (Exception e) when (e is GroupStartException or CorruptRowException)
@@ -154,7 +166,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Not awaited: the caller is a turn of the loop, or the start, and both must end before the peer can stop.
+    /// Starts <see cref="LeaveAsync"/> without awaiting it. The caller is a loop turn or the startup task, and both
+    /// must finish before the peer can stop.
     /// </summary>
     private void BeginLeaving(string why) => _ = Task.Run(() => LeaveAsync(why));
 }

@@ -4,32 +4,34 @@ using Orleans.Concurrency;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// A peer of a group, wherever it is active; the key is "group/peer". Arguments are bytes of the project's own messages:
-/// how Orleans serializes types may change between versions, and a rolling upgrade has two.
+/// The grain interface of a peer, with the key "group/peer". Arguments are Coordinator's own serialized messages,
+/// because Orleans serialization can change between the two versions of a rolling upgrade.
 /// </summary>
 [Alias("Coordinator.RaftPeer")]
 internal interface IRaftPeerGrain : IGrainWithStringKey
 {
-    /// <summary>A Raft message for the peer's inbox. It is lost if the peer does not run.</summary>
+    /// <summary>
+    /// Delivers a Raft message to the peer's inbox. The message is dropped if the peer is not running.
+    /// </summary>
     [Alias("Receive")]
     [OneWay]
     Task ReceiveAsync([Immutable] byte[] envelope);
 
     /// <summary>
-    /// A part of a message with a snapshot. Unlike other messages it is answered: a leader sends a follower nothing else
-    /// while a snapshot is on its way, so it has to know if one is lost.
+    /// Delivers one part of a snapshot message. Unlike other messages it has a response, because a leader sends a
+    /// follower nothing else during a snapshot transfer and must know if the snapshot is lost.
     /// </summary>
-    /// <returns>False: the peer does not run.</returns>
+    /// <returns><see langword="false"/> if the peer is not running.</returns>
     [Alias("ReceivePart")]
     Task<bool> ReceivePartAsync(long sender, long number, int part, int parts, [Immutable] byte[] bytes);
 
-    /// <summary>A <c>ForwardedRequest</c>, served if the leader is in this silo.</summary>
-    /// <returns>A <c>ForwardedAnswer</c>.</returns>
+    /// <summary>Serves a serialized <c>ForwardedRequest</c> if the leader is on this silo.</summary>
+    /// <returns>A serialized <c>ForwardedAnswer</c>.</returns>
     [Alias("Ask")]
-    [ResponseTimeout("1.01:00:00")] // A wait for a lock takes a day at most.
+    [ResponseTimeout("1.01:00:00")] // A lock wait lasts at most one day.
     Task<byte[]> AskAsync([Immutable] byte[] request, CancellationToken abandoned);
 
-    /// <summary>Activates the peer if it is active nowhere; nothing more.</summary>
+    /// <summary>Activates the peer if it is not active on any silo.</summary>
     [Alias("Begin")]
     [ResponseTimeout("00:00:05")]
     Task BeginAsync();

@@ -1,9 +1,7 @@
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// Reassembles messages that arrive in parts, in any order. Invariant: it keeps one message for each sender, the latest,
-/// and no more bytes than the limits allow.
-/// </summary>
+/// <summary>Reassembles messages whose parts can arrive in any order.</summary>
+/// <remarks>Invariant: only the latest message of each sender is kept, and its size is bounded.</remarks>
 internal sealed class PartAssembler
 {
     public const int PartBytes = 256 * 1024;
@@ -15,12 +13,13 @@ internal sealed class PartAssembler
 
     public int Unfinished => _messages.Count;
 
-    /// <returns>The whole message, with its last missing part.</returns>
-    /// <exception cref="ArgumentException">No such part can be.</exception>
+    /// <summary>Adds a part.</summary>
+    /// <returns>The complete message if this was its last missing part, or <see langword="null"/> otherwise.</returns>
+    /// <exception cref="ArgumentException">The part number, part count or size is invalid.</exception>
     public byte[]? Add(long sender, long number, int part, int parts, byte[] bytes)
     {
         if (parts is < 1 or > PartsMax || part < 0 || part >= parts || bytes.Length > PartBytes)
-            throw new ArgumentException($"There is no part {part} of {parts} with {bytes.Length} bytes.", nameof(part));
+            throw new ArgumentException($"Part {part} of {parts} with {bytes.Length} bytes is not valid.", nameof(part));
         if (!_messages.TryGetValue(sender, out Message? message) || message.Number < number)
             _messages[sender] = message = new Message(number, new byte[parts][], _received);
         if (message.Number != number || message.Parts.Length != parts || message.Parts[part] is not null)
@@ -34,7 +33,10 @@ internal sealed class PartAssembler
         return [.. message.Parts.SelectMany(one => one!)];
     }
 
-    /// <summary>A sender that has died sends no more: what got no part while another message came whole is dropped.</summary>
+    /// <summary>
+    /// Drops incomplete messages that received no part during the whole transfer of another message, because their
+    /// sender has probably failed.
+    /// </summary>
     private void ForgetOlderThan(Message whole)
     {
         foreach ((long sender, Message message) in _messages.ToArray())
@@ -54,7 +56,7 @@ internal sealed class PartAssembler
 
         public int Count { get; set; }
 
-        /// <summary>So many parts of all senders had come before.</summary>
+        /// <summary>The total number of parts received from all senders before this message started.</summary>
         public long Began => began;
 
         public long LastPart { get; set; }

@@ -7,12 +7,14 @@ using Orleans;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Sends a peer's messages to the others by grain calls. Never blocks. A message that cannot be sent is lost; for a
-/// snapshot that is reported to the sender. Invariant: one snapshot at a time is on its way from a peer to another.
+/// Sends a peer's messages to other peers through grain calls, without blocking. A message that cannot be sent is
+/// dropped, and a dropped snapshot is reported to its sender.
 /// </summary>
+/// <remarks>Invariant: at most one snapshot is in transit between two peers.</remarks>
 internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, ILogger log)
 {
-    // Random for each process: a peer that moves must not continue the message numbers of its earlier activation.
+    // The sender ID is random per process, so that the message numbers of a moved peer are not confused with those of
+    // its earlier activation.
     private readonly long _sender = Random.Shared.NextInt64();
     private readonly HashSet<(PeerKey From, PeerId To)> _snapshots = [];
     private long _number;
@@ -39,7 +41,7 @@ internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<Pee
         }
         catch (Exception e)
         {
-            // The silo stops, or Orleans refuses: to Raft it is a lost message.
+            // The silo is stopping, or Orleans rejected the call. Raft treats this as a lost message.
             OrleansLog.MessageLost(log, envelope.To.Value, e.Message);
         }
     }

@@ -4,10 +4,10 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>What other silos know of the cluster, asked before this silo has found it itself.</summary>
+/// <summary>Queries the other silos for their cluster before this silo has found the cluster itself.</summary>
 internal sealed partial class PeerSupervisor
 {
-    /// <summary>All live silos but this one, in the order of their addresses.</summary>
+    /// <summary>Queries all other live silos, and returns the results sorted by address.</summary>
     public async Task<IReadOnlyList<FoundElsewhere>> AskOthersAsync(CancellationToken cancellationToken) => await Task.WhenAll(
         whereabouts.OtherPossibleSilos().Order().Select(other => AskOtherAsync(other, cancellationToken)));
 

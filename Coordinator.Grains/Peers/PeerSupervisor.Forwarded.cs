@@ -1,6 +1,6 @@
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Finds out which forwarded requests were lost between the silos.</summary>
+/// <summary>Detects forwarded requests that were lost between silos.</summary>
 internal sealed partial class PeerSupervisor
 {
     private static readonly TimeSpan ForwardedCheckInterval = TimeSpan.FromSeconds(5);
@@ -14,7 +14,10 @@ internal sealed partial class PeerSupervisor
         }
     }
 
-    /// <summary>Null: a silo has not answered, or runs an earlier program, which does not know.</summary>
+    /// <summary>
+    /// Returns the requests that are pending on other silos, or <see langword="null"/> if a silo did not respond or
+    /// runs an older version without this query.
+    /// </summary>
     private async Task<long[]?> FindOpenAsync(long[] numbers, CancellationToken stopping)
     {
         try

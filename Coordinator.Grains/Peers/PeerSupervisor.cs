@@ -7,20 +7,24 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Asks every other silo what has changed there, by one call for all of its peers, and activates peers that are active
-/// nowhere. This is how the peers of a dead silo come back. Invariant: idle groups add nothing to a call.
+/// Polls every other silo for changes, with one call for all of its peers, and activates peers that are not active
+/// anywhere. This is how the peers of a dead silo recover.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
+/// <remarks>Invariant: idle groups add no data to a call.</remarks>
+[SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
     OrleansGroups silo, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloDeaths deaths,
     ILogger<PeerSupervisor> log)
 {
     /// <summary>
-    /// Each inactive peer is first left to one silo, a different one for each; after this time any silo activates it.
+    /// How long only one designated silo, which differs between peers, activates an inactive peer. After this time, any
+    /// silo activates it.
     /// </summary>
     private static readonly TimeSpan AnybodysTurn = TimeSpan.FromSeconds(2);
 
-    /// <summary>Far longer than an answer takes.</summary>
+    /// <summary>
+    /// The time after which a silo that has not responded is checked for liveness. A normal response is much faster.
+    /// </summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(300);
 
     private readonly SemaphoreSlim _beginning = new(OrleansGroups.LoadsMax);
@@ -42,12 +46,12 @@ internal sealed partial class PeerSupervisor(
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
-                // Orleans may be unable to say which silos live. The peers depend on this loop, so it goes on.
+                // Orleans may be unable to list the live silos. Keep the loop running, because the peers depend on it.
                 OrleansLog.LookoutWaits(log, e);
             }
             catch (OperationCanceledException)
             {
-                // This silo stops.
+                // This silo is stopping.
             }
             await Task.WhenAny(connectionEnded, Task.Delay(silo.Options.LookInterval, silo.Time, stopping));
             mayBeDead = connectionEnded.IsCompleted;
@@ -67,7 +71,7 @@ internal sealed partial class PeerSupervisor(
         RemoveEnded(_asked);
         foreach (SiloAddress other in elsewhere)
         {
-            // One question at a time to each silo: one that does not answer delays no other.
+            // Keep at most one query per silo in flight, so that an unresponsive silo does not delay the others.
             if (!_asked.ContainsKey(other))
                 _asked[other] = AskAsync(other, stopping);
         }
@@ -100,14 +104,14 @@ internal sealed partial class PeerSupervisor(
     }
 
     /// <summary>
-    /// Declares a silo dead as soon as that is certain. Otherwise the others would miss its probes for seconds first, and
-    /// requests sent there would wait as long.
+    /// Declares a silo dead as soon as its process is known to be gone. Otherwise, failure detection would take seconds
+    /// of missed probes, and requests to that silo would wait as long.
     /// </summary>
     private async Task BuryAsync(SiloAddress other, CancellationToken stopping)
     {
         if (!await SiloEndpoint.IsDesertedAsync(other.Endpoint, stopping))
             return;
-        // Followers of a leader there need not wait until Orleans has written its membership table.
+        // Notify the followers of leaders on that silo now, without waiting for Orleans to update the membership table.
         silo.RemotePeers.Update(other, facts: null);
         await deaths.DeclareAsync(other, OthersOf(Live()), stopping);
     }
@@ -116,7 +120,7 @@ internal sealed partial class PeerSupervisor(
     {
         RemoveEnded(_begun);
         int own = Array.IndexOf(live, silo.Address);
-        // This silo is stopping, or is not a member yet.
+        // This silo is stopping or has not joined the cluster yet.
         if (own < 0)
             return;
         long now = silo.Time.GetTimestamp();
@@ -145,7 +149,7 @@ internal sealed partial class PeerSupervisor(
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // Another silo does it.
+            // Another silo will activate the peer.
         }
     }
 

@@ -4,11 +4,11 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// Peers that were fenced off in this silo, or could not run here. Invariant: none is activated here again before its
-/// tombstone expires. Otherwise two silos that both take a peer for theirs would fence each other off for ever, and the
-/// peer would never serve (rule 27).
-/// </summary>
+/// <summary>Tracks peers that were fenced off or failed to run on this silo.</summary>
+/// <remarks>
+/// Invariant: such a peer is not reactivated here until its tombstone expires. Otherwise, two silos that both activate
+/// the peer would fence each other off forever (rule 27).
+/// </remarks>
 internal sealed class PeerTombstones(TimeProvider time)
 {
     private static readonly TimeSpan First = TimeSpan.FromSeconds(10);
@@ -16,10 +16,11 @@ internal sealed class PeerTombstones(TimeProvider time)
 
     private readonly ConcurrentDictionary<PeerKey, Tombstone> _tombstones = [];
 
+    /// <summary>Sets a tombstone for the peer, with exponential backoff.</summary>
     /// <param name="ran">
-    /// How long the peer has run here. If longer than its last tombstone lasted, the next one is short again.
+    /// How long the peer ran on this silo. If it ran longer than its last tombstone lasted, the backoff is reset.
     /// </param>
-    /// <returns>How long the tombstone lasts.</returns>
+    /// <returns>The duration of the tombstone.</returns>
     public TimeSpan Lay(PeerKey key, TimeSpan ran)
     {
         TimeSpan stands = First;
@@ -29,12 +30,14 @@ internal sealed class PeerTombstones(TimeProvider time)
         return stands;
     }
 
-    /// <summary>How long the tombstone still lasts; zero or less: there is none.</summary>
+    /// <summary>
+    /// Returns the remaining duration of the peer's tombstone, which is zero or negative if there is none.
+    /// </summary>
     public TimeSpan LeftOf(PeerKey key) => _tombstones.TryGetValue(key, out Tombstone? tombstone)
         ? tombstone.Stands - time.GetElapsedTime(tombstone.LaidAt)
         : TimeSpan.Zero;
 
-    /// <summary>The peers that are not activated here now.</summary>
+    /// <summary>Returns the peers whose tombstones have not expired.</summary>
     public IEnumerable<PeerKey> Standing() => _tombstones.Keys.Where(key => LeftOf(key) > TimeSpan.Zero);
 
     private sealed record Tombstone(long LaidAt, TimeSpan Stands);

@@ -12,9 +12,12 @@ using Orleans.Runtime.Placement;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The address of a peer in the Orleans cluster. Calls go to the inbox of the peer's loop, which runs outside Orleans'
-/// scheduler. Invariant: nothing here waits for the peer or its database, so neither delays a call or an activation.
+/// The grain that gives a peer its address in the Orleans cluster. It passes calls to the inbox of the peer's loop,
+/// which runs outside the Orleans scheduler.
 /// </summary>
+/// <remarks>
+/// Invariant: the grain never waits for the peer or its database, so neither can delay a call or an activation.
+/// </remarks>
 [Reentrant]
 [KeepAlive]
 [Immovable]
@@ -35,9 +38,9 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     {
         string text = this.GetPrimaryKeyString();
         if (PeerStorageLocations.ParseKey(text) is not { } key || silo.Find(key) is not { } group)
-            throw new ArgumentException($"There is no peer {text}.");
+            throw new ArgumentException($"'{text}' is not a valid peer key.");
         IGrainContext context = GrainContext;
-        // No I/O here: an activation may take 30 s at most, and a database may be unavailable for longer.
+        // Do no I/O here. A grain activation times out after 30 s, and a database can be unavailable for longer.
         _group = group;
         _peer = group.StartHosting(
             key,
@@ -52,7 +55,8 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     }
 
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
-        // Safety does not depend on this wait: the epoch of another activation fences this one off. Null: there is no such peer.
+        // Safety does not depend on this wait, because the epoch of the next activation fences this one off. The field
+        // is null if the grain key was invalid.
         _peer?.DisposeAsync().AsTask().WaitAsync(cancellationToken) ?? Task.CompletedTask;
 
     public Task ReceiveAsync(byte[] envelope)
@@ -73,31 +77,31 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     public async Task<byte[]> AskAsync(byte[] request, CancellationToken abandoned)
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
-        // Orleans moves a grain only after its calls have ended, and a request that another peer of this silo serves can
-        // wait without limit, such as a standby candidate.
+        // Cancel the request when the grain migrates. Orleans moves a grain only after its calls have completed, and a
+        // request that another local peer serves, such as that of a standby candidate, can wait indefinitely.
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _moving.Token);
         CancellationToken token = ended.Token;
         try
         {
-            // Outside the grain's scheduler: many requests may wait here at the same time.
+            // Run outside the grain's scheduler, because many requests can wait here concurrently.
             ForwardedAnswer answer = await silo.Forwarded.ServeAsync(
                 parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, token), token));
             return answer.ToByteArray();
         }
         catch (OperationCanceledException) when (_moving.IsCancellationRequested)
         {
-            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another server while the request was open.").ToByteArray();
+            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another server while the request was pending.").ToByteArray();
         }
     }
 
     /// <summary>
-    /// Others ask for this when the peer runs nowhere. It may have stopped here to move to another silo, and Orleans has not moved the grain: then
-    /// the grain ends, and is placed anew.
+    /// Handles another silo's request to activate a peer that is not running anywhere. If the peer stopped here for a
+    /// migration that Orleans did not perform, the grain deactivates so that it is placed again.
     /// </summary>
     public Task BeginAsync()
     {
         if (_group!.FindHosted(Peer.Key.Peer) != Peer)
-            GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "Its peer has stopped."));
+            GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The peer has stopped."));
         return Task.CompletedTask;
     }
 
@@ -116,5 +120,5 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     private string? WrongAddress(Envelope envelope) =>
         envelope.Group == Peer.Key.Group && envelope.To == Peer.Key.Peer
             ? null
-            : $"It is for peer {envelope.Group}/{envelope.To.Value}.";
+            : $"The message is addressed to peer {envelope.Group}/{envelope.To.Value}.";
 }

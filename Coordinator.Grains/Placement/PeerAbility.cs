@@ -3,29 +3,34 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>How able a silo is to run a peer. The later in this list, the sooner the peer would run there.</summary>
+/// <summary>
+/// Indicates whether a silo can run a peer. A higher value means that the peer could run there sooner.
+/// </summary>
 internal enum PeerAbility
 {
-    /// <summary>The silo is not of this cluster, as far as is known.</summary>
+    /// <summary>The silo is not known to belong to this cluster.</summary>
     OtherCluster,
 
-    /// <summary>Its program does not apply the group's feature level, and never will.</summary>
+    /// <summary>The silo runs an older version that does not support the group's feature level.</summary>
     EarlierProgram,
 
-    /// <summary>It does not reach the peer's database.</summary>
+    /// <summary>The silo cannot reach the peer's database.</summary>
     NoDatabase,
 
-    /// <summary>The peer has just failed there, and is not tried again before its tombstone expires.</summary>
+    /// <summary>The peer recently failed on the silo and is not retried there until its tombstone expires.</summary>
     Tombstone,
 
     Able,
 }
 
-/// <summary>Tells from what a silo reports of itself whether it can run a peer.</summary>
+/// <summary>Determines from a silo's report whether the silo can run a peer.</summary>
 internal static class PeerAbilities
 {
-    /// <param name="told">Null: it is not of this cluster, as far as is known.</param>
-    /// <param name="database">Of the peer, as in <see cref="SiloFacts.Unreached"/>.</param>
+    /// <summary>Returns the silo's ability to run the peer.</summary>
+    /// <param name="told">
+    /// The silo's report, or <see langword="null"/> if the silo is not known to belong to this cluster.
+    /// </param>
+    /// <param name="database">The peer's database, named as in <see cref="SiloFacts.Unreached"/>.</param>
     /// <param name="level">The group's feature level.</param>
     public static PeerAbility Of(SiloFacts? told, PeerKey peer, string database, int level)
     {

@@ -6,13 +6,16 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Moves peers from a silo that has more than others, as after another silo has come back. Invariant: of each group one
-/// peer at a time, only while all of its peers run, and its leader last. And moves a peer that waits here, for its database or
-/// for a tombstone to expire, to a silo that can run it.
+/// Moves peers away from this silo when it has more than other silos, for example after another silo has restarted. It
+/// also moves a peer that is waiting here for its database or a tombstone to a silo that can run it.
 /// </summary>
+/// <remarks>
+/// Invariant: balancing moves one peer per group at a time, only while all peers of the group are running, and moves
+/// the leader last.
+/// </remarks>
 internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger<PeerBalancer> log)
 {
-    /// <summary>How many groups have a peer moved at the same time.</summary>
+    /// <summary>The maximum number of groups that move a peer concurrently.</summary>
     private const int MovesMax = 16;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
@@ -32,7 +35,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
-                // The grain directory cannot be read now. An imbalance will still be there later.
+                // The grain directory is unavailable. Any imbalance is handled in a later pass.
                 OrleansLog.BalancingWaits(log, e.Message);
             }
         }
@@ -40,7 +43,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
 
     private async Task LookAsync(CancellationToken stopping)
     {
-        // A silo that lacks a database gets what it can run when a peer is placed, and nothing beyond that.
+        // Exclude silos that cannot reach all databases. They receive peers only through initial placement.
         ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.CanRunNoLess(host.Silo))];
         IReadOnlyList<PeerMove<SiloAddress>> moves = PeerPlacementPolicy.Moves(
             silo.Address, hosts, ActivePeers(),
@@ -50,19 +53,22 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
             _unevenSince = 0;
             return;
         }
-        // Each move costs the group a peer for a moment, and a silo that has just joined may leave again.
+        // Wait before moving. Each move briefly costs the group a peer, and a silo that has just joined may leave
+        // again.
         if (_unevenSince == 0)
             _unevenSince = silo.Time.GetTimestamp();
         if (silo.Time.GetElapsedTime(_unevenSince) >= silo.Options.BalanceDelay)
             await Task.WhenAll(moves.Select(move => MoveAsync(move, stopping)));
     }
 
-    /// <summary>Of groups all of whose peers are active.</summary>
+    /// <summary>Returns the placement of the peers in groups whose peers are all active.</summary>
     private Dictionary<PeerKey, SiloAddress> ActivePeers() => silo.RemotePeers.ActivePeers()
         .GroupBy(one => one.Key.Group).Where(group => group.Count() == silo.Locations.PeersOf(group.Key).Count)
         .SelectMany(group => group).ToDictionary();
 
-    /// <summary>Peers that only other silos can run now: here they would wait for long, if not for ever.</summary>
+    /// <summary>
+    /// Moves peers that only other silos can currently run. On this silo, they could wait indefinitely.
+    /// </summary>
     private async Task LookForStrandedAsync()
     {
         PeerKey[] stranded = [.. silo.Groups.SelectMany(group => group.HostedPeers).Where(IsStranded).Select(hosted => hosted.Key)];
@@ -74,7 +80,8 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
                 && silo.Time.GetElapsedTime(_strandedSince[key]) >= silo.Options.BalanceDelay
                 && silo.Groups[key.Group].FindHosted(key.Peer) is { } hosted)
             {
-                // Orleans will ask it where to: without an answer the peer would stop for nothing.
+                // Check that the grain directory responds, because placement needs it. Otherwise, the peer would stop
+                // without being moved.
                 _ = await whereabouts.ReadAsync(key.Group);
                 if (!IsStranded(hosted))
                     continue;
@@ -99,7 +106,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
         OrleansGroup group = silo.Groups[move.Peer.Group];
         if (!group.AllRun || !silo.CanRun(move.To, move.Peer))
             return;
-        // What silos report may be out of date: the grain directory decides.
+        // Silo reports can be stale, so confirm the imbalance with the grain directory.
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(group.Group);
         if (placed.Count == silo.Locations.PeersOf(group.Group).Count
             && placed.Values.Count(move.To.Equals) < placed.Values.Count(silo.Address.Equals))

@@ -9,19 +9,21 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Which live silos can run peers, in which zone each is, and on which silo each peer is registered.</summary>
+/// <summary>
+/// Looks up the live silos that can run peers, their zones, and the silo on which each peer is registered.
+/// </summary>
 internal sealed class PeerDirectory(
     PeerStorageLocations locations, ISiloStatusOracle silos, IClusterManifestProvider manifests, IServiceProvider services,
     [FromKeyedServices(OrleansGroups.ProviderName)] IGrainDirectory directory)
 {
-    /// <summary>The key under which a silo's metadata names its zone.</summary>
+    /// <summary>The silo metadata key that specifies the silo's zone.</summary>
     public const string ZoneKey = "zone";
 
     private readonly ISiloMetadataCache? _metadata = services.GetService<ISiloMetadataCache>();
 
     public SiloAddress Own => silos.SiloAddress;
 
-    /// <summary>All live silos that run the grain of peers, in the same order everywhere.</summary>
+    /// <summary>Returns all live silos that support the peer grain, in the same order on every silo.</summary>
     public IReadOnlyList<ZonedSilo<SiloAddress>> PeerSilos()
     {
         var type = GrainType.Create(PeerStorageLocations.GrainTypeName);
@@ -29,7 +31,7 @@ internal sealed class PeerDirectory(
         return WithZones([.. silos.GetActiveSilos().Where(able.Contains)]);
     }
 
-    /// <summary>Other live silos that run the grain of peers, or of which that is not known yet.</summary>
+    /// <summary>Returns the other live silos that support the peer grain or whose manifest is not known yet.</summary>
     public IReadOnlyList<SiloAddress> OtherPossibleSilos()
     {
         var type = GrainType.Create(PeerStorageLocations.GrainTypeName);
@@ -40,7 +42,7 @@ internal sealed class PeerDirectory(
     public IReadOnlyList<ZonedSilo<SiloAddress>> WithZones(IReadOnlyList<SiloAddress> live) =>
         [.. live.Order().Select(silo => new ZonedSilo<SiloAddress>(silo, ZoneOf(silo)))];
 
-    /// <summary>The peers of the group that are registered on a live silo.</summary>
+    /// <summary>Returns the peers of the group that are registered on a live silo.</summary>
     public async Task<IReadOnlyDictionary<PeerId, SiloAddress>> ReadAsync(int group)
     {
         IReadOnlyList<PeerId> peers = locations.PeersOf(group);
@@ -54,7 +56,7 @@ internal sealed class PeerDirectory(
         return placed;
     }
 
-    /// <summary>The known peers of the group, and this one.</summary>
+    /// <summary>Returns the known peers of the group, including the given peer.</summary>
     public IReadOnlyList<PeerId> PeersWith(PeerKey key) =>
         [.. locations.PeersOf(key.Group).Append(key.Peer).Distinct().Order()];
 

@@ -5,7 +5,7 @@ using Orleans.Runtime.Placement;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Peers are placed by <see cref="PeerPlacementDirector"/>.</summary>
+/// <summary>The placement strategy for peers, which <see cref="PeerPlacementDirector"/> implements.</summary>
 [Serializable]
 public sealed class PeerPlacement : PlacementStrategy
 {
@@ -16,22 +16,23 @@ public sealed class PeerPlacement : PlacementStrategy
 [AttributeUsage(AttributeTargets.Class)]
 internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacement.Instance);
 
-/// <summary>
-/// Spreads the peers of each group over the silos. Invariants: where the group's other peers are active is read from the
-/// grain directory in PostgreSQL, since a cache could still name a dead silo; and only the silos that are most able to run the
-/// peer may get it, though others have fewer.
-/// </summary>
+/// <summary>Distributes the peers of each group across the silos.</summary>
+/// <remarks>
+/// Invariants: the placement of the group's other peers is read from the grain directory in PostgreSQL, because a cache
+/// could still list a dead silo. Only the silos that are best able to run the peer are candidates, even if other silos
+/// have fewer peers.
+/// </remarks>
 internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo) : IPlacementDirector
 {
     public async Task<SiloAddress> OnAddActivation(
         PlacementStrategy strategy, PlacementTarget target, IPlacementContext context)
     {
         if (PeerStorageLocations.ParseKey(target.GrainIdentity.Key.ToString()!) is not { } key)
-            throw new ArgumentException($"{target.GrainIdentity} is no peer.");
+            throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
         SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => silo.AbilityOf(host, key)).MaxBy(hosts => hosts.Key)!];
         IReadOnlyList<ZonedSilo<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
-        // For a peer that is being moved, the hint is the silo that the balancer has chosen.
+        // For a peer that is being moved, the hint is the silo that the balancer chose.
         return IPlacementDirector.GetPlacementHint(target.RequestContextData, able) is { } wanted
             && PeerPlacementPolicy.MayHave(wanted, key.Peer, hosts, placed)
                 ? wanted

@@ -4,15 +4,19 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Decides on which silo a peer runs. Pure, so that silos that decide at the same time decide alike. Invariant: no silo
-/// gets a second peer of a group while another has none; apart from that, all silos get equally many peers over all groups.
+/// Decides on which silo a peer runs. The logic is pure, so silos that decide concurrently reach the same result.
 /// </summary>
+/// <remarks>
+/// Invariant: no silo gets a second peer of a group while another silo has none. Subject to that, all silos get the
+/// same total number of peers.
+/// </remarks>
 internal static class PeerPlacementPolicy
 {
     private const int DifferenceMin = 2;
 
-    /// <param name="hosts">Live silos that can run peers, in the same order everywhere.</param>
-    /// <param name="placed">Peers of the group that are active on one of them.</param>
+    /// <summary>Chooses the silo for a peer.</summary>
+    /// <param name="hosts">The live silos that can run peers, in the same order on every silo.</param>
+    /// <param name="placed">The peers of the group that are active on one of those silos.</param>
     /// <param name="peers">All peers of the group, in order.</param>
     public static T Choose<T>(
         PeerKey peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed, IReadOnlyList<PeerId> peers)
@@ -20,21 +24,22 @@ internal static class PeerPlacementPolicy
     {
         IReadOnlyList<ZonedSilo<T>> turned = Turned(hosts, peer.Group);
         var taken = placed.Where(one => one.Key != peer.Peer).Select(one => one.Value).ToList();
-        // Other inactive peers are about to be placed as well, perhaps by other silos: all assume the same order.
+        // Other silos may be placing the other inactive peers concurrently, so simulate placing all of them in the same
+        // order.
         foreach (PeerId next in peers)
         {
             if (next != peer.Peer && placed.ContainsKey(next))
                 continue;
             ZonedSilo<T> best = turned.MinBy(host => (On(host, taken), InZone(host, hosts, taken)))
-                ?? throw new InvalidOperationException("No silo can have a peer.");
+                ?? throw new InvalidOperationException("No silo is available to host the peer.");
             if (next == peer.Peer)
                 return best.Silo;
             taken.Add(best.Silo);
         }
-        throw new ArgumentException($"Peer {peer} is not of the group.", nameof(peer));
+        throw new ArgumentException($"Peer {peer} does not belong to the group.", nameof(peer));
     }
 
-    /// <summary>Whether no other silo has fewer of the group's other peers.</summary>
+    /// <summary>Returns whether the silo is among those with the fewest other peers of the group.</summary>
     public static bool MayHave<T>(
         T silo, PeerId peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed)
         where T : notnull
@@ -44,12 +49,13 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
-    /// Which peers a silo gives to others now; at most one of each group. First of groups that have several peers here and
-    /// none on another silo. If there are none, of any group, from the silo with most peers to the one with fewest.
+    /// Returns the peers that a silo should move now, at most one per group. Groups with several peers on one silo and
+    /// none on another come first. If there are no such groups, peers move from the silo with the most peers to the
+    /// silo with the fewest.
     /// </summary>
     /// <param name="placed">All peers of the groups that may be moved.</param>
-    /// <param name="leads">Leaders are moved last.</param>
-    /// <param name="most">The limit.</param>
+    /// <param name="leads">Returns whether a peer is a leader. Leaders are moved last.</param>
+    /// <param name="most">The maximum number of moves.</param>
     public static IReadOnlyList<PeerMove<T>> Moves<T>(
         T own, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerKey, T> placed, Func<PeerKey, bool> leads, int most)
         where T : notnull
@@ -67,13 +73,13 @@ internal static class PeerPlacementPolicy
             if (giver.Silo.Equals(own) && moves.Count < most)
                 Move(group, Turned(hosts, group.Group).Where(host => On(host, group.Taken) == 0));
         }
-        // Only one silo moves peers at a time: of those that have most, the first.
+        // Only one silo moves peers at a time, which is the first of those with the most peers.
         if (!isApart || hosts.Count == 0 || !hosts.MaxBy(host => totals[host.Silo])!.Silo.Equals(own))
             return moves;
         while (moves.Count < most)
         {
             ZonedSilo<T> least = hosts.MinBy(host => totals[host.Silo])!;
-            // No further than to the average: other silos that have too many give peers away as well.
+            // Stop at the average, because other overloaded silos also move peers.
             if (totals[own] <= totals.Values.Sum() / hosts.Count || totals[own] - totals[least.Silo] < DifferenceMin
                 || groups.Where(group => IsAsGood(group, least)).MinBy(group => leads(group.Of(own)[0])) is not { } next)
             {
@@ -105,14 +111,15 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
-    /// The silo that must give a peer of the group away: the first of those that have most; null: none must.
+    /// Returns the silo that must give up a peer of the group, which is the first of those with the most. Returns
+    /// <see langword="null"/> if the group is spread evenly enough.
     /// </summary>
     private static ZonedSilo<T>? Giver<T>(IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
         where T : notnull => hosts.Any(host => On(host, taken) == 0)
             ? hosts.Where(host => On(host, taken) > 1).MaxBy(host => On(host, taken))
             : null;
 
-    /// <summary>Begins with a different silo for each group; otherwise the first silos would get all peers.</summary>
+    /// <summary>Rotates the silo list by the group number, so that the first silos do not get all peers.</summary>
     private static IReadOnlyList<ZonedSilo<T>> Turned<T>(IReadOnlyList<ZonedSilo<T>> hosts, int group)
         where T : notnull => hosts.Count == 0 ? hosts : [.. hosts.Skip(group % hosts.Count), .. hosts.Take(group % hosts.Count)];
 
@@ -131,8 +138,8 @@ internal static class PeerPlacementPolicy
     }
 }
 
-/// <summary>A silo with its zone.</summary>
-/// <param name="Zone">Empty: not configured; all such silos are one zone.</param>
+/// <summary>A silo and its zone.</summary>
+/// <param name="Zone">The zone name. All silos without a configured zone share the empty name.</param>
 internal sealed record ZonedSilo<T>(T Silo, string Zone);
 
 internal sealed record PeerMove<T>(PeerKey Peer, T To);

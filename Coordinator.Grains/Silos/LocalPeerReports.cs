@@ -3,9 +3,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// What this silo reports of its peers: each silo that asks gets what has changed since its last question. Thread-safe.
-/// Invariant: a silo that has taken in an answer knows everything up to the version in it.
+/// Builds this silo's reports about its peers. Each querying silo receives the changes since its previous query. This
+/// type is thread-safe.
 /// </summary>
+/// <remarks>Invariant: a silo that has applied a response knows all changes up to that response's version.</remarks>
 internal sealed class LocalPeerReports(OrleansGroups silo)
 {
     private readonly Lock _gate = new();
@@ -15,7 +16,8 @@ internal sealed class LocalPeerReports(OrleansGroups silo)
     private readonly long[] _changedAt = new long[silo.Groups.Count];
     private long _version = 1;
 
-    /// <param name="since">The version of an earlier answer of this process; 0: all is wanted.</param>
+    /// <summary>Returns the changes since an earlier response.</summary>
+    /// <param name="since">The version of an earlier response from this process, or 0 for a full report.</param>
     public SiloFacts ChangesSince(long since)
     {
         lock (_gate)

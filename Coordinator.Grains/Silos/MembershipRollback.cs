@@ -8,10 +8,14 @@ namespace Coordinator.Grains.Orleans;
 /// <summary>
 /// Reads the membership table and repairs it after a restore or a lossy failover. Orleans ignores a table whose version
 /// is not higher than the one it knows, so running silos would never see the silos that start after the restore.
-/// Invariant: a member gets either a table that agrees with its view or a table with a higher version. If the table
-/// has lost the member's join, the returned table lists the member as dead, and the silo must start again.
 /// </summary>
-/// <param name="currentView">The view that Orleans has now. It includes changes received by gossip.</param>
+/// <remarks>
+/// Invariant: a member gets either a table that agrees with its view or a table with a higher version. If the table has
+/// lost the member's join, the returned table lists the member as dead, and the silo must restart.
+/// </remarks>
+/// <param name="currentView">
+/// Returns the current membership view of Orleans, which includes changes received by gossip.
+/// </param>
 internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetails own, Func<ClusterMembershipSnapshot> currentView, ILogger log)
 {
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
@@ -26,7 +30,7 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
         OrleansLog.MembershipRolledBack(log, stored.Version.Version, view.Version.Value);
         do
         {
-            // The ADO.NET provider raises the version by one for each write, whichever version is requested.
+            // The ADO.NET provider increments the version by one for each write, regardless of the requested version.
             TableVersion next = new((int)Math.Max(stored.Version.Version, view.Version.Value) + 1, stored.Version.VersionEtag);
             await WriteOwnRowAsync(stored, HasLostJoin(stored, status), next, cancellationToken);
             stored = await table.ReadAllAsync(cancellationToken);
@@ -35,21 +39,28 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
         return stored;
     }
 
-    /// <summary>Silos that join after the restore can raise the table to exactly the view's version.</summary>
+    /// <summary>
+    /// Returns whether the table is older than the view. Equal versions are also compared by content, because silos
+    /// that join after a restore can raise the table to exactly the view's version.
+    /// </summary>
     private static bool IsBehind(MembershipTableData stored, ClusterMembershipSnapshot view) =>
         stored.Version.Version < view.Version.Value
         || (stored.Version.Version == view.Version.Value
             && !Live(stored.Members.Select(row => (row.Item1.SiloAddress, row.Item1.Status)))
                 .SetEquals(Live(view.Members.Values.Select(member => (member.SiloAddress, member.Status)))));
 
-    /// <summary>Rows of dead silos do not count, because Orleans deletes them without raising the version.</summary>
+    /// <summary>
+    /// Returns the joining and active silos. Dead silos are ignored, because Orleans deletes their rows without raising
+    /// the version.
+    /// </summary>
     private static HashSet<(SiloAddress, MemberStatus)> Live(IEnumerable<(SiloAddress Address, MemberStatus Status)> members) =>
         [.. members.Where(member => member.Status is MemberStatus.Joining or MemberStatus.Active)];
 
     private bool HasLostJoin(MembershipTableData stored, MemberStatus status) => (status, stored.TryGet(own.SiloAddress)?.Item1.Status)
         is (MemberStatus.Joining or MemberStatus.Active, null) or (MemberStatus.Active, MemberStatus.Joining);
 
-    /// <returns>False if another silo changed the table first.</returns>
+    /// <summary>Writes this silo's row to raise the table version.</summary>
+    /// <returns><see langword="false"/> if another silo changed the table first.</returns>
     private Task<bool> WriteOwnRowAsync(MembershipTableData stored, bool hasLostJoin, TableVersion next, CancellationToken cancellationToken)
     {
         if (stored.TryGet(own.SiloAddress) is { Item1: var row, Item2: var etag })
@@ -59,7 +70,7 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
             return table.UpdateRowAsync(row, etag, next, cancellationToken);
         }
 
-        // The row is not restored as active: other silos may already treat this silo as dead, and its key is lost too.
+        // Do not restore the row as active. Other silos may already treat this silo as dead, and its key is lost too.
         DateTime now = TimeProvider.System.GetUtcNow().UtcDateTime;
         MembershipEntry dead = new()
         {

@@ -11,8 +11,8 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The settings of Orleans' membership with which the peers of a dead silo are back within seconds. In one file, because
-/// some of them exist in some versions of Orleans only: those are set by name where they are.
+/// Configures Orleans membership so that the peers of a dead silo recover within seconds. Some settings exist only in
+/// certain Orleans versions and are set by reflection where available.
 /// </summary>
 public static class MembershipSettings
 {
@@ -25,42 +25,51 @@ public static class MembershipSettings
     private static readonly TimeSpan Response = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(5);
 
-    // 35 s: silos of the first release give a sign every 30 s, and one that is not counted is not told of new silos either.
+    // The limit is 35 s, because silos of the first Coordinator version write a heartbeat only every 30 s, and a silo
+    // that is considered stale is not notified of new silos.
     private const int MissedSignsOfLife = 7;
 
-    /// <summary>How often a silo writes into the membership table that it lives.</summary>
+    /// <summary>The interval at which a silo writes its IAmAlive heartbeat to the membership table.</summary>
     internal static readonly TimeSpan SignOfLife = TimeSpan.FromSeconds(5);
 
-    /// <summary>After it without a sign of life a silo no longer counts among those whose votes are needed.</summary>
+    /// <summary>
+    /// The time without a heartbeat after which a silo's vote is no longer required to declare another silo dead.
+    /// </summary>
     internal static readonly TimeSpan SilenceMax = MissedSignsOfLife * SignOfLife;
 
     /// <summary>
-    /// A probe a second, three missed ones and two votes for a death, no check of connections that would overrule them, none
-    /// by way of a third silo, a sign of life in the membership table and a look into it every 5 s, and answers within 5 s. For
-    /// the whole application: its own calls, too, have 5 s from here on. After the call that says where the membership table is:
-    /// that is read through <see cref="ObservedMembershipTable"/>, so that no wrong clock takes the silos' votes from them.
+    /// Configures Orleans membership for fast failure detection. Call this method after configuring clustering.
     /// </summary>
+    /// <remarks>
+    /// Silos probe each other every second, and three missed probes and two votes declare a silo dead. Connection
+    /// liveness checks and indirect probes are disabled. Each silo writes a heartbeat to the membership table and
+    /// refreshes the table every 5 seconds.
+    /// <para>The response timeout is set to 5 seconds, which also applies to the application's own grain calls.</para>
+    /// <para>The membership table is wrapped in <see cref="ObservedMembershipTable"/>, so that a wrong clock cannot
+    /// invalidate the votes of other silos.</para>
+    /// </remarks>
     public static ISiloBuilder UseCoordinatorMembership(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.Configure<ClusterMembershipOptions>(options =>
         {
             options.ProbeTimeout = Probe;
-            // Where Orleans adapts the time to what it measures, three missed probes were over in half of it: a silo that stood
-            // still for 2.3 s was declared dead.
+            // Disable the adaptive probe timeout. It halves the time for three missed probes, so that a silo that
+            // pauses for 2.3 s is declared dead.
             Property(ProbeTimeoutMin)?.SetValue(options, Probe);
             Property(ProbeTimeoutMax)?.SetValue(options, Probe);
-            // One that was declared dead, and is not told, finds it there.
+            // A silo that was declared dead without being notified finds out on the next refresh.
             options.TableRefreshTimeout = Refresh;
-            // Who has missed so many of these counts no longer among those whose votes are needed. So a silo that is left alone can
-            // declare the others dead, and one that starts waits for them no longer than that.
+            // The vote of a silo that misses this many heartbeats is no longer required. A sole surviving silo can then
+            // declare the others dead, and a starting silo waits for them no longer than that.
             options.IAmAliveTablePublishTimeout = SignOfLife;
             options.NumMissedTableIAmAliveLimit = MissedSignsOfLife;
             options.NumMissedProbesLimit = MissedProbes;
             options.NumVotesForDeathDeclaration = Votes;
             Property(ConnectionCheck)?.SetValue(options, false);
-            // Of a silo that stands still, the third silo tells in up to 10.4 only when the one that asked it waits no longer,
-            // and that counts for nothing: it took half a minute, by chance. Two votes are two silos' own probes now.
+            // In Orleans up to 10.4, an indirect probe of a paused silo reports only after its requester has timed out,
+            // so the result is ignored and detection can take 30 s. Without indirect probes, the two votes come from
+            // two silos' direct probes.
             options.EnableIndirectProbes = false;
         });
         builder.Services.Configure<SiloMessagingOptions>(options => options.ResponseTimeout = Response);
@@ -70,7 +79,7 @@ public static class MembershipSettings
 
     private static void Observe(IServiceCollection services)
     {
-        // Orleans takes the last one.
+        // Orleans uses the last registration.
         if (services.LastOrDefault(one => one.ServiceType == typeof(IMembershipTable)) is not { } known)
             return;
         services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
@@ -110,7 +119,7 @@ public static class MembershipSettings
 
     private static PropertyInfo? Property(string name) => typeof(ClusterMembershipOptions).GetProperty(name);
 
-    /// <summary>Quicker is no worse.</summary>
+    /// <summary>Logs a warning if the value exceeds the recommended one. A lower value is acceptable.</summary>
     private static void Compare<T>(ILogger log, string setting, T value, T recommended)
         where T : IComparable<T>
     {

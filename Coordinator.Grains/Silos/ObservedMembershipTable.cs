@@ -4,10 +4,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The application's membership table, read and written by way of <see cref="SiloSigns"/>. Invariant: what is stored is what any
-/// other silo would store, but for the process that follows the host's name, and votes beyond those that a death needs.
+/// Wraps the application's membership table, and passes all reads and writes through <see cref="SiloSigns"/>.
 /// </summary>
-/// <param name="votesForDeath">How many votes declare a silo dead.</param>
+/// <remarks>
+/// Invariant: the stored rows are the same as an ordinary silo would store, except for the process mark after the host
+/// name and for votes beyond those required to declare a silo dead.
+/// </remarks>
+/// <param name="votesForDeath">The number of votes that declare a silo dead.</param>
 internal sealed class ObservedMembershipTable(IMembershipTable table, MembershipRollback rollback, SiloSigns signs, ILocalSiloDetails own, int votesForDeath)
     : IMembershipTable
 {

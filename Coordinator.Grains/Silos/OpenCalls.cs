@@ -1,8 +1,8 @@
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Counts grain calls that a silo has to let end before it says that it stops: after that the last silo can place no grain, and Orleans
-/// logs each call that needs one as an error. Thread-safe.
+/// Counts the grain calls that must complete before a silo announces that it is stopping. After that announcement, the
+/// last silo cannot place grains, and Orleans logs an error for each call that needs one. This type is thread-safe.
 /// </summary>
 internal sealed class OpenCalls
 {
@@ -29,14 +29,14 @@ internal sealed class OpenCalls
         }
     }
 
-    /// <summary>Counts the call from before it is made until it has ended.</summary>
+    /// <summary>Counts a call until the returned scope is disposed. Open the scope before making the call.</summary>
     public Scope Open()
     {
         Begin();
         return new Scope(this);
     }
 
-    /// <summary>Until none is open, or for that long.</summary>
+    /// <summary>Waits until no call is pending or the timeout has elapsed.</summary>
     public async Task DrainAsync(TimeSpan patience)
     {
         Task none;

@@ -5,14 +5,18 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Knows whether this silo is still a member of the cluster. The others declare a silo dead that does not answer for some
-/// seconds. If it was only paused, it learns of that when it next reads the membership table, which may take a minute.
-/// Invariant: after such a pause the silo is not ready until it has read the table.
+/// Monitors whether this silo is still a member of the cluster. The other silos declare a silo dead if it is
+/// unresponsive for a few seconds. A silo that was only paused learns of this when it next reads the membership table,
+/// which can take a minute.
 /// </summary>
+/// <remarks>Invariant: after such a pause, the silo is not ready until it has read the table.</remarks>
 internal sealed class OwnMembershipMonitor(
     IClusterMembershipService membership, ISiloStatusOracle silos, TimeProvider time, ILogger<OwnMembershipMonitor> log)
 {
-    /// <summary>Shorter than any silence after which a silo is declared dead.</summary>
+    /// <summary>
+    /// The longest pause that needs no membership check. It is shorter than the time after which an unresponsive silo
+    /// is declared dead.
+    /// </summary>
     internal static readonly TimeSpan StillMax = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
@@ -21,10 +25,12 @@ internal sealed class OwnMembershipMonitor(
 
     private TimeSpan Still => time.GetElapsedTime(Volatile.Read(ref _movedAt));
 
-    /// <summary>Why this silo may no longer be a member; null: it is one.</summary>
+    /// <summary>
+    /// Returns the reason why this silo may no longer be a member, or <see langword="null"/> if it is one.
+    /// </summary>
     public string? Doubt() =>
-        silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this one dead."
-        : Still > StillMax ? "This silo stood still, and asks whether the others have declared it dead."
+        silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this silo dead."
+        : Still > StillMax ? "This silo was paused and is checking whether the other silos have declared it dead."
         : null;
 
     public async Task RunAsync(CancellationToken stopping)

@@ -8,25 +8,29 @@ using Orleans.Services;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Asks a silo about all its peers in one call. The call goes to the silo's address, without directory or placement, so it
-/// fails if the silo is gone. Orleans derives the service's id from this interface's name, which must not change.
+/// A grain service that reports on all peers of a silo in one call. Calls go directly to the silo's address without the
+/// directory or placement, so they fail if the silo is gone. Do not rename this interface, because Orleans derives the
+/// service ID from its name.
 /// </summary>
 [Alias("Coordinator.PeersHere")]
 internal interface IPeersHereService : IGrainService
 {
-    /// <param name="since">The version of the last answer that was taken in; 0: none was.</param>
-    /// <returns>As <c>SiloFacts</c>: what has changed since.</returns>
+    /// <summary>Returns the changes to the silo's peers.</summary>
+    /// <param name="since">The version of the last applied response, or 0 if there is none.</param>
+    /// <returns>A serialized <c>SiloFacts</c> message with the changes since that version.</returns>
     [Alias("Tell")]
-    [ResponseTimeout("00:00:03")] // By then a silo that answers nothing is declared dead.
+    [ResponseTimeout("00:00:03")] // An unresponsive silo is declared dead within this time.
     Task<byte[]> TellAsync(long since);
 
-    /// <param name="silo">Another member, as <see cref="SiloAddress.ToParsableString"/>.</param>
-    /// <returns>Whether its machine refuses connections of the asked silo, too.</returns>
+    /// <summary>Checks from the called silo whether another silo's process is gone.</summary>
+    /// <param name="silo">The other member, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
+    /// <returns><see langword="true"/> if that silo's machine also refuses connections from the called silo.</returns>
     [Alias("IsDeserted")]
     [ResponseTimeout("00:00:03")]
     Task<bool> IsDesertedAsync(string silo);
 
-    /// <returns>Those of the forwarded requests that are open in the asked silo.</returns>
+    /// <summary>Looks up forwarded requests by number.</summary>
+    /// <returns>The numbers of the requests that are pending on the called silo.</returns>
     [Alias("FindOpen")]
     [ResponseTimeout("00:00:03")]
     Task<long[]> FindOpenAsync(long[] forwarded);
@@ -37,7 +41,7 @@ internal sealed class PeersHereService(
     GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, OrleansGroups groups, PeerDirectory whereabouts)
     : GrainService(id, silo, logs), IPeersHereService
 {
-    // Outside the silo's scheduler, which has other work to do.
+    // Run outside the silo's scheduler to avoid delaying its other work.
     public Task<byte[]> TellAsync(long since) => Task.Run(() => groups.LocalPeers.ChangesSince(since).ToByteArray());
 
     public Task<bool> IsDesertedAsync(string silo) => Task.Run(async () =>
@@ -47,7 +51,7 @@ internal sealed class PeersHereService(
     public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => groups.Forwarded.FindOpen(forwarded));
 }
 
-/// <summary>Asks other silos.</summary>
+/// <summary>Calls the <see cref="IPeersHereService"/> of other silos.</summary>
 internal sealed class PeersHereClient(IServiceProvider services) : GrainServiceClient<IPeersHereService>(services)
 {
     public Task<byte[]> AskAsync(SiloAddress silo, long since) => GetGrainService(silo).TellAsync(since);

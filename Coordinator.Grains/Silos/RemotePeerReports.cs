@@ -6,19 +6,20 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// What the other silos report of their peers. Thread-safe. Invariants: the peers of a silo that is not reached count as
-/// still there, and nothing else is assumed of them, until it is no member any more; if two silos report the same peer, the
-/// later activation counts; peers of another cluster, whose ids are the same, count for nothing.
-/// </summary>
+/// <summary>The latest reports of the other silos about their peers. This type is thread-safe.</summary>
+/// <remarks>
+/// Invariants: the peers of an unreachable silo count as active, with an unknown status, until the silo leaves the
+/// cluster. If two silos report the same peer, the later activation wins. Peers of another cluster are ignored,
+/// although they have the same IDs.
+/// </remarks>
 internal sealed class RemotePeerReports(OrleansGroups silo)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, View> _views = [];
 
     /// <summary>
-    /// The version of the last answer that was taken in from the silo; 0: none, or it did not know its cluster then, which only an
-    /// answer about everything tells.
+    /// Returns the version of the last response applied from the silo. Returns 0 if there is none or the silo had not
+    /// found its cluster yet, because only a full report contains the cluster ID.
     /// </summary>
     public long VersionOf(SiloAddress other)
     {
@@ -26,24 +27,28 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
             return _views.GetValueOrDefault(other) is { ClusterId.IsEmpty: false } view ? view.Facts.Version : 0;
     }
 
-    /// <summary>What the silo has last told of itself; null: it is not of this cluster, or has not said so yet.</summary>
+    /// <summary>
+    /// Returns the silo's latest report about itself, or <see langword="null"/> if it is not known to belong to this
+    /// cluster.
+    /// </summary>
     public SiloFacts? FactsOf(SiloAddress other)
     {
         lock (_gate)
             return _views.GetValueOrDefault(other) is { } view && IsOwn(view.ClusterId) ? view.Facts : null;
     }
 
-    /// <summary>Takes in a silo's answer; null: it is not reached.</summary>
+    /// <summary>Applies a silo's response. A <see langword="null"/> response marks the silo as unreachable.</summary>
     public void Update(SiloAddress other, SiloFacts? facts)
     {
         lock (_gate)
         {
             if (!_views.TryGetValue(other, out View? view))
                 _views[other] = view = new View();
-            // By the members of another cluster the peers here would have left their group, and their rows be deleted.
+            // Ignore the peers of another cluster. According to its membership, the local peers would have left their
+            // groups, and their rows would be deleted.
             if (facts is not null && (facts.Partial ? view.ClusterId : facts.ClusterId) is { IsEmpty: false } cluster && !IsOwn(cluster))
             {
-                // Two that have started at the same moment: neither had heard of the other's.
+                // This happens if two silos started at the same time and neither saw the other's cluster.
                 if (!facts.Partial && view.ClusterId != cluster && silo.Founded.IsCompletedSuccessfully)
                     silo.TellOfOther(other, new Guid(cluster.Span));
                 facts.Groups.Clear();
@@ -61,7 +66,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         }
     }
 
-    /// <summary>Forgets silos that are no members any more.</summary>
+    /// <summary>Removes the silos that are no longer cluster members.</summary>
     public void RetainOnly(IReadOnlyCollection<SiloAddress> live)
     {
         lock (_gate)
@@ -75,14 +80,14 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         }
     }
 
-    /// <summary>Silos that are reached and are not stopping.</summary>
+    /// <summary>Returns the silos that are reachable and not stopping.</summary>
     public IReadOnlyList<SiloAddress> AvailableSilos()
     {
         lock (_gate)
             return [.. _views.Where(one => one.Value is { IsReached: true, Facts.Stopping: false }).Select(one => one.Key)];
     }
 
-    /// <summary>All members that have reported, reached now or not.</summary>
+    /// <summary>Returns all members that have reported, whether or not they are currently reachable.</summary>
     public IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> Silos()
     {
         lock (_gate)
@@ -90,7 +95,8 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     }
 
     /// <summary>
-    /// Peers that are active neither here nor on any of the others; null: one of those has not reported yet.
+    /// Returns the peers that are not active on this or any of the given silos, or <see langword="null"/> if one of
+    /// those silos has not reported yet.
     /// </summary>
     public IReadOnlyList<PeerKey>? FindInactive(IEnumerable<SiloAddress> others)
     {
@@ -102,7 +108,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         }
     }
 
-    /// <summary>All active peers with their silos, this silo included.</summary>
+    /// <summary>Returns all active peers with their silos, including the local peers.</summary>
     public Dictionary<PeerKey, SiloAddress> ActivePeers()
     {
         var placed = new Dictionary<PeerKey, SiloAddress>();
@@ -131,7 +137,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     private RemotePeer? Best(PeerKey key) => _views
         .Where(view => view.Value.IsReached)
         .Select(view => (view.Key, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
-        // A peer without a state is active, and does not run yet.
+        // A peer without a state is active but not running yet.
         .Where(told => told.Fact is { State.Length: > 0 })
         .OrderByDescending(told => told.Fact!.Epoch)
         .Select(told => new RemotePeer(told.Key, told.Stopping, told.Fact!))
@@ -141,12 +147,12 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     {
         public bool IsReached { get; set; }
 
-        /// <summary>The last answer; its groups are those that had changed.</summary>
+        /// <summary>The last response, which lists only the groups that had changed.</summary>
         public SiloFacts Facts { get; private set; } = new();
 
         public Dictionary<int, GroupFact[]> Groups { get; } = [];
 
-        /// <summary>Empty: it has found none yet.</summary>
+        /// <summary>The ID of the silo's cluster, or an empty value if it has not found one yet.</summary>
         public ByteString ClusterId { get; private set; } = ByteString.Empty;
 
         public bool Has(PeerKey key) => Of(key) is not null;
@@ -154,7 +160,8 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         public GroupFact? Of(PeerKey key) =>
             Groups.TryGetValue(key.Group, out GroupFact[]? facts) ? Array.Find(facts, fact => fact.PeerId == key.Peer.Value) : null;
 
-        /// <returns>The groups of which it says anything.</returns>
+        /// <summary>Applies a response.</summary>
+        /// <returns>The groups that the response mentions.</returns>
         public IReadOnlyCollection<int> Take(SiloFacts facts)
         {
             if (!facts.Partial)

@@ -4,20 +4,20 @@ using Orleans.Configuration;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Reports when a connection with another silo ends. When a silo's process ends, its connections do at once, long before
-/// its probes are missed.
+/// Signals when a connection to another silo closes. The connections of a silo close as soon as its process exits, long
+/// before its probes time out.
 /// </summary>
 internal sealed class SiloConnections(TimeProvider time)
 {
     /// <summary>
-    /// Shorter connections do not count: silos connect to each other only to see whether anything listens, and each such
-    /// check would cause others.
+    /// Connections shorter than this are ignored. Silos open such connections to check whether another silo is
+    /// listening, and each check would otherwise trigger more checks.
     /// </summary>
     private static readonly TimeSpan DialMax = TimeSpan.FromSeconds(1);
 
     private volatile TaskCompletionSource _nextEnd = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes when the next connection ends.</summary>
+    /// <summary>Completes when the next connection closes.</summary>
     public Task NextEnd => _nextEnd.Task;
 
     public void Follow(SiloConnectionOptions options)
@@ -29,7 +29,7 @@ internal sealed class SiloConnections(TimeProvider time)
     internal void Follow(IConnectionBuilder connections) => connections.Use(next => async connection =>
     {
         long startedAt = time.GetTimestamp();
-        // Orleans returns from the call much later than the connection ends.
+        // Use the closed token, because Orleans returns from the call long after the connection has closed.
         using CancellationTokenRegistration closed = connection.ConnectionClosed.UnsafeRegister(_ => TellEnd(startedAt), null);
         await next(connection);
     });

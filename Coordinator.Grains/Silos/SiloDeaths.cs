@@ -4,22 +4,29 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// Declares a silo dead whose machine refuses connections. Invariant: no silo decides that alone, unless the other one's
-/// process ran on the same machine and has ended. Who gets no confirmation leaves it to Orleans' probes.
-/// </summary>
+/// <summary>Declares a silo dead when connections to it are refused.</summary>
+/// <remarks>
+/// Invariant: a silo never decides this alone, unless the other silo's process ran on the same machine and has exited.
+/// Without a confirmation, the decision is left to the Orleans probes.
+/// </remarks>
 internal sealed class SiloDeaths(
     SiloSigns signs, PeersHereClient others, IClusterMembershipService membership, TimeProvider time, ILogger<SiloDeaths> log)
 {
-    /// <summary>The kernel closes the connections of a process that was killed a moment before it has ended.</summary>
+    /// <summary>
+    /// The number of times to check whether the process has exited. The kernel closes a killed process's connections
+    /// shortly before the process is gone.
+    /// </summary>
     private const int Looks = 20;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(5);
 
     private readonly ConcurrentDictionary<SiloAddress, bool> _told = [];
 
-    /// <summary>Once that is confirmed. To be called again while the silo is still listed: the membership table may be out of reach.</summary>
-    /// <param name="live">Other members; the silo itself may be among them.</param>
+    /// <summary>
+    /// Declares the silo dead if its failure is confirmed. Call this method again while the silo is still listed,
+    /// because the membership table can be unavailable.
+    /// </summary>
+    /// <param name="live">The other members, which may include the suspected silo.</param>
     public async Task DeclareAsync(SiloAddress refusing, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
     {
         if (await IsConfirmedAsync(refusing, live, cancellationToken) && await membership.TryKill(refusing) && _told.TryAdd(refusing, true))
@@ -62,7 +69,7 @@ internal sealed class SiloDeaths(
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            // It may run an earlier program, which does not know the question.
+            // The silo may run an older version that does not support this query.
             OrleansLog.SiloNotReached(log, other.ToString(), e.Message);
             return false;
         }

@@ -3,14 +3,15 @@ using System.Net.Sockets;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Checks whether anybody listens at a silo's address.</summary>
+/// <summary>Checks whether a process is listening at a silo's address.</summary>
 internal static class SiloEndpoint
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Whether the connection is refused. That is no proof of a silo's end: a firewall refuses too, and an address such as 127.0.0.1
-    /// means another machine here. Silence says nothing at all: a silo that is paused is silent too.
+    /// Returns whether connecting fails with "connection refused". This does not prove that the silo has exited,
+    /// because a firewall can cause the same error, and an address such as 127.0.0.1 can refer to the wrong machine. A
+    /// timeout proves nothing, because a paused silo does not respond either.
     /// </summary>
     public static async Task<bool> IsDesertedAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
     {

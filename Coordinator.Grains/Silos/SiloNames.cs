@@ -5,15 +5,17 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Adds the names and addresses of silos to what people read: the membership of a group names only databases. Invariant: a
-/// silo is named only while it is a member of the cluster.
+/// Adds silo names and addresses to the status that operators see, because a group's membership lists only databases.
 /// </summary>
+/// <remarks>Invariant: a silo is listed only while it is a cluster member.</remarks>
 internal sealed class SiloNames(OrleansGroups silo, string name)
 {
-    /// <summary>What people are told of this silo. Not changed by anyone any more.</summary>
+    /// <summary>
+    /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
+    /// </summary>
     public SiloReport Report { get; set; } = new() { Program = ProgramVersion.Number };
 
-    /// <summary>Adds what people want to know of this silo to what it tells.</summary>
+    /// <summary>Adds this silo's name, URL and operator information to its report.</summary>
     public void Introduce(SiloFacts facts)
     {
         facts.Report = Report;
@@ -21,7 +23,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
         facts.Url = silo.Options.Url ?? "";
     }
 
-    /// <summary>Of the other silos that are reached.</summary>
+    /// <summary>Returns the feature level that each other reachable silo supports.</summary>
     public IReadOnlyList<SiloLevel> SupportedLevels() =>
         [.. silo.RemotePeers.Silos().Where(other => other.IsReached).Select(other => new SiloLevel(NameOf(other.Address, other.Facts), other.Facts.SupportedLevel))];
 
@@ -32,7 +34,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
             .Select(other => new SiloSecretKey(NameOf(other.Address, other.Facts), other.Facts.SecretKey)),
     ];
 
-    /// <summary>Adds the silos, and for each peer the one that it is active on.</summary>
+    /// <summary>Adds the list of silos to the status, and the silo on which each peer is active.</summary>
     public GroupStatus AddSilos(int group, GroupStatus status)
     {
         IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = silo.RemotePeers.Silos();

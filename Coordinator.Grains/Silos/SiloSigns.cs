@@ -4,23 +4,29 @@ using Orleans.Runtime;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// What the membership table shows of each silo's life, whatever the clocks say. Orleans compares the time that a silo's clock has
-/// written with its own: who seems silent for long is not counted among those whose votes are needed, so a silo whose clock is
-/// ahead could declare all others dead alone. Thread-safe. Invariants: a silo counts as silent only when its sign of life has not
-/// changed here for <see cref="WatchedMin"/>; time in which this silo did not read the table counts for nobody's silence.
+/// Tracks each silo's heartbeats in the membership table independently of wall clocks. This type is thread-safe.
 /// </summary>
+/// <remarks>
+/// Orleans compares the time that a silo wrote with the local clock, and does not require the vote of a silo that
+/// appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
+/// <para>Invariants: a silo counts as stale only after this silo has seen its heartbeat unchanged for
+/// <see cref="WatchedMin"/>. Time during which this silo did not read the table is not counted.</para>
+/// </remarks>
 internal sealed class SiloSigns(TimeProvider time)
 {
-    /// <summary>After two signs of life that did not come, whatever a clock says.</summary>
+    /// <summary>
+    /// The minimum observation time before a silo counts as stale, which is two missed heartbeats regardless of any
+    /// clock.
+    /// </summary>
     public static readonly TimeSpan WatchedMin = 2 * MembershipSettings.SignOfLife;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, Sign> _signs = [];
     private long? _readAt;
 
-    /// <summary>Takes in rows as they are stored.</summary>
-    /// <param name="isWhole">Silos that are not in it are in the table no more.</param>
-    /// <returns>The same for Orleans, in terms of this silo's clock.</returns>
+    /// <summary>Records the stored rows.</summary>
+    /// <param name="isWhole">Whether the data is the whole table, so that missing silos have been removed.</param>
+    /// <returns>The same rows for Orleans, with their times converted to this silo's clock.</returns>
     public MembershipTableData Take(MembershipTableData stored, bool isWhole)
     {
         lock (_gate)
@@ -45,12 +51,14 @@ internal sealed class SiloSigns(TimeProvider time)
         }
     }
 
-    /// <summary>A new row of this silo's: it names the process too.</summary>
+    /// <summary>Returns a copy of this silo's new row with the process mark appended to the host name.</summary>
     public static MembershipEntry Mark(MembershipEntry own) =>
         Copy(own, $"{own.HostName} {ProcessMark.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
 
-    /// <summary>A row that Orleans has changed, with what was stored in place of what Orleans was told.</summary>
-    /// <param name="own">Only this silo's own sign of life is a new one.</param>
+    /// <summary>
+    /// Prepares a row that Orleans changed for writing, by replacing the converted values with the stored ones.
+    /// </summary>
+    /// <param name="own">This silo's address. Only this silo's row keeps its new heartbeat time.</param>
     public MembershipEntry Restore(MembershipEntry changed, SiloAddress own)
     {
         lock (_gate)
@@ -64,38 +72,47 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Leaves fewer votes against a silo than its death needs, and none of this silo's, which votes anew each time. Where clocks differ,
-    /// whoever voted second may have taken the first vote for an old one. But Orleans takes enough votes and no death for a fault of its
-    /// own, and ends the process: by one wrong clock all the other silos would end.
+    /// Trims the votes against a silo to fewer than are required to declare it dead, and removes this silo's vote,
+    /// which is cast again each time.
     /// </summary>
+    /// <remarks>
+    /// With clock skew, the second voter may have treated the first vote as expired. Orleans treats a silo that has
+    /// enough votes but is not dead as an internal error and terminates the process. One wrong clock would then
+    /// terminate all other silos.
+    /// </remarks>
     public static void LeaveUndecided(MembershipEntry told, SiloAddress own, int votesForDeath)
     {
         if (told.SuspectTimes is { } votes)
             told.SuspectTimes = [.. votes.Where(vote => !vote.Item1.Equals(own)).OrderByDescending(vote => vote.Item2).Take(votesForDeath - 1)];
     }
 
-    /// <summary>Whether the silo's process has ended; null: it is on another machine, or in another container, or is not known.</summary>
+    /// <summary>
+    /// Returns whether the silo's process has exited, or <see langword="null"/> if the process is unknown or runs on
+    /// another machine or in another container.
+    /// </summary>
     public bool? HasEnded(SiloAddress silo)
     {
         lock (_gate)
             return _signs.GetValueOrDefault(silo)?.Process is { } process ? ProcessMark.HasEnded(process) : null;
     }
 
-    /// <summary>Whether the silo's process is known to run on another machine, or in another container.</summary>
+    /// <summary>
+    /// Returns whether the silo's process is known to run on another machine or in another container.
+    /// </summary>
     public bool IsElsewhere(SiloAddress silo)
     {
         lock (_gate)
             return _signs.GetValueOrDefault(silo)?.Process is { } process && ProcessMark.HasEnded(process) is null;
     }
 
-    /// <summary>Whether the silo has given a sign of life since this one first read of it.</summary>
+    /// <summary>Returns whether the silo has written a heartbeat since this silo first read its row.</summary>
     public bool Lives(SiloAddress silo)
     {
         lock (_gate)
             return _signs.GetValueOrDefault(silo) is { IsRenewed: true };
     }
 
-    /// <summary>Whether the silo has given no sign of life for so long that it counts for nothing.</summary>
+    /// <summary>Returns whether the silo has written no heartbeat for so long that it counts as stale.</summary>
     public bool IsSilent(SiloAddress silo)
     {
         lock (_gate)
@@ -112,7 +129,8 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// What the clocks say, so that nobody is waited for long who has been gone for hours; but a silo that lives has the time to show it.
+    /// Estimates the age of a heartbeat on first sight from the wall clocks, so that a silo that has been gone for
+    /// hours is not waited for long. The estimate is capped, so that a live silo has time to write another heartbeat.
     /// </summary>
     private static TimeSpan AtFirst(MembershipEntry entry, DateTime now)
     {
@@ -135,10 +153,12 @@ internal sealed class SiloSigns(TimeProvider time)
         IAmAliveTime = aliveTime,
     };
 
-    /// <param name="stored">As it was read last.</param>
+    /// <summary>The observed state of one silo.</summary>
+    /// <param name="stored">The silo's row as it was last read.</param>
     private sealed class Sign(MembershipEntry stored)
     {
-        // Votes from the future would count for as long as their silo's clock is ahead.
+        // Records when each vote with a future timestamp was first seen. Such a vote would otherwise stay valid for as
+        // long as the voter's clock is ahead.
         private readonly Dictionary<(SiloAddress, DateTime), DateTime> _futureVotes = [];
 
         public MembershipEntry Stored { get; set; } = stored;
@@ -147,7 +167,10 @@ internal sealed class SiloSigns(TimeProvider time)
 
         public bool IsRenewed { get; private set; }
 
-        /// <summary>Null: it was written by a program that names none.</summary>
+        /// <summary>
+        /// The silo's process mark, or <see langword="null"/> if the row was written by a version that does not store
+        /// one.
+        /// </summary>
         public string? Process => Stored.HostName?.Split(' ') is [_, var process] ? process : null;
 
         public void Renew() => (Silent, IsRenewed) = (TimeSpan.Zero, true);

@@ -5,9 +5,9 @@ using Orleans.GrainDirectory;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Delays the end of the application for Orleans' grain directory in PostgreSQL. The directory drops all work as soon as
-/// the application begins to stop. But only then do the peers leave the silo, and they must be unregistered, or other silos
-/// would look for them here. So for the directory the application counts as stopping when it has stopped.
+/// Keeps the Orleans ADO.NET grain directory working during shutdown. The directory drops all work as soon as the
+/// application starts to stop. The peers leave the silo only after that and must be unregistered, or other silos would
+/// keep calling them here. This wrapper therefore signals the directory only when the application has stopped.
 /// </summary>
 internal sealed class GrainDirectoryLifetime(IServiceProvider services) : IServiceProvider, IHostApplicationLifetime
 {
@@ -24,13 +24,13 @@ internal sealed class GrainDirectoryLifetime(IServiceProvider services) : IServi
     public object? GetService(Type serviceType) =>
         serviceType == typeof(IHostApplicationLifetime) ? this : services.GetService(serviceType);
 
-    /// <summary>Applies this to the last directory that was added under the name.</summary>
+    /// <summary>Applies this lifetime to the last grain directory that was registered under the given name.</summary>
     public static void LastThrough(IServiceCollection services, string directory)
     {
         ServiceDescriptor added = services.Last(
             one => one.ServiceType == typeof(IGrainDirectory) && directory.Equals(one.ServiceKey));
         Func<IServiceProvider, object?, object> make = added.KeyedImplementationFactory
-            ?? throw new InvalidOperationException($"The grain directory {directory} is not made by a function in this version of Orleans.");
+            ?? throw new InvalidOperationException($"The grain directory {directory} is not registered with a factory in this version of Orleans.");
         services.Remove(added);
         services.AddKeyedSingleton(
             directory, (provider, key) => (IGrainDirectory)make(new GrainDirectoryLifetime(provider), key));

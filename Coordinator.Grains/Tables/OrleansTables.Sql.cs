@@ -1,6 +1,9 @@
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>The tables, and the texts of the providers' queries. Names of keys, parameters and columns are the providers'.</summary>
+/// <summary>
+/// The table definitions and query texts. The Orleans providers dictate the names of the query keys, parameters and
+/// result columns.
+/// </summary>
 public static partial class OrleansTables
 {
     private const string Tables =
@@ -111,7 +114,7 @@ public static partial class OrleansTables
         AND key_text = coalesce(CAST(@GrainIdExtensionString AS text), '')
         """;
 
-    // A change of membership counts only together with the next version: whoever has read an older one changes nothing.
+    // Every membership change also increments the version, so a writer that read an older version changes nothing.
     internal static readonly (string Key, string Text)[] Queries =
     [
         ("MembershipReadAllKey",
@@ -157,10 +160,11 @@ public static partial class OrleansTables
             WITH gone AS (DELETE FROM member WHERE deployment = @DeploymentId)
             DELETE FROM membership WHERE deployment = @DeploymentId
             """),
-        // 6: the silo is dead. One that is joining may be slow.
+        // Status 6 is Dead. Other rows are kept, because a joining silo may just be slow.
         ("CleanupDefunctSiloEntriesKey",
             "DELETE FROM member WHERE deployment = @DeploymentId AND alive_at < @IAmAliveTime AND status = 6"),
-        // In place of the one above, where the provider knows it: a row that it has judged, unless that has changed since.
+        // Providers that support this query use it instead of the previous one. It deletes one row that the provider
+        // selected, unless the row has changed since.
         ("CleanupDefunctSiloEntryKey",
             $"""
             DELETE FROM member WHERE {OneMember} AND status = 6 AND alive_at = @IAmAliveTime AND started_at = @StartTime
@@ -172,7 +176,7 @@ public static partial class OrleansTables
             WHERE deployment = @DeploymentId AND status = @Status AND proxy_port > 0
             """),
 
-        // Whoever is first stays; whoever comes second is told who that is.
+        // The first registration wins, and later callers receive the existing row.
         ("RegisterGrainActivationKey",
             """
             INSERT INTO activation AS a (cluster, provider, grain, silo, activation)
@@ -226,7 +230,7 @@ public static partial class OrleansTables
 
         ("ReadFromStorageKey",
             $"SELECT payload AS PayloadBinary, version AS Version FROM grain_state WHERE {OneState}"),
-        // No row is returned where another was first: the provider takes that for a conflict.
+        // If another writer was first, no row is returned, which the provider treats as a conflict.
         ("WriteToStorageKey",
             $"""
             WITH changed AS (

@@ -7,13 +7,13 @@ using Npgsql;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The tables of Orleans' ADO.NET providers, whose packages bring none. The providers read the text of each query from a
-/// table, by its key. Tables and queries are this project's own, in a schema of their own. Invariant: two installations at
-/// once have the result of one.
+/// Installs the tables for the Orleans ADO.NET providers, whose packages do not include any. The providers read each
+/// query text from a table by key. Coordinator defines its own tables and queries in a separate schema.
 /// </summary>
+/// <remarks>Concurrent installations have the same result as a single one.</remarks>
 public static partial class OrleansTables
 {
-    /// <summary>The providers' name for PostgreSQL.</summary>
+    /// <summary>The ADO.NET invariant name that the providers use for PostgreSQL.</summary>
     public const string Invariant = "Npgsql";
 
     internal const string Schema = "coordinator_orleans";
@@ -25,24 +25,27 @@ public static partial class OrleansTables
 
     private static readonly TimeSpan OpenAgain = TimeSpan.FromSeconds(1);
 
-    /// <summary>The same database, for Orleans' providers.</summary>
+    /// <summary>Returns a connection string for the Orleans providers that uses the same database.</summary>
     public static string ConnectionString(string connectionString)
     {
         NpgsqlConnectionStringBuilder builder = ConnectionStringReader.Read(connectionString);
         builder.SearchPath = Schema;
-        // The providers take a connection for each query: silos that take over many peers would take all of the server's.
-        // ContainsKey knows every keyword, set or not.
+        // Limit the pool, because the providers use one connection per query, and silos that take over many peers would
+        // exhaust the server's connections. ContainsKey cannot be used here, because it returns true for every known
+        // keyword.
         if (!builder.ShouldSerialize(PoolSizeKey))
             builder.MaxPoolSize = ConnectionsMax;
         return builder.ConnectionString;
     }
 
-    /// <summary>For whoever disposes of it.</summary>
-    /// <param name="application">As whose connections those of the tables log in; null: as the connection string says.</param>
+    /// <summary>Creates a data source for the tables. The caller disposes it.</summary>
+    /// <param name="application">
+    /// The data source whose credentials to use, or <see langword="null"/> to use those in the connection string.
+    /// </param>
     internal static NpgsqlDataSource Source(string connectionString, NpgsqlDataSource? application)
     {
         NpgsqlConnectionStringBuilder builder = new(ConnectionString(connectionString)) { Multiplexing = false };
-        // What it says of their number was meant for the application's.
+        // The pool settings in the connection string were meant for the application's own connections.
         if (application is not null)
             (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize) = (true, 0, ConnectionsMax);
         // Without a limit, a busy connection would stay with a database that was made read-only and replaced.
@@ -59,13 +62,16 @@ public static partial class OrleansTables
         return ConnectionSettings.Source(builder.ConnectionString, application);
     }
 
-    /// <summary>The silo's, for all of Orleans' providers.</summary>
+    /// <summary>Returns the silo's data source, which all Orleans providers share.</summary>
     internal static NpgsqlDataSource SourceOf(IServiceProvider services) =>
         services.GetRequiredKeyedService<NpgsqlDataSource>(OrleansGroups.ProviderName);
 
-    /// <summary>Idempotent. A server that is starting, or not there yet, is waited for, for 30 s.</summary>
-    /// <exception cref="NpgsqlException">The database cannot be used.</exception>
-    /// <exception cref="DatabaseRefusedException">Something in between drops the settings of its sessions.</exception>
+    /// <summary>
+    /// Installs the tables and queries. This method is idempotent, and waits up to 30 seconds for a server that is
+    /// starting or unreachable.
+    /// </summary>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
+    /// <exception cref="DatabaseRefusedException">A connection pooler dropped the session settings.</exception>
     public static async Task InstallAsync(string connectionString, CancellationToken cancellationToken)
     {
         await using NpgsqlDataSource source = Source(connectionString, application: null);
@@ -81,19 +87,20 @@ public static partial class OrleansTables
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
-        // The server keeps the lock of a machine that is gone until it notices that.
+        // Without this timeout, the server would keep the lock of a failed machine until it detected the failure.
         await ExecuteAsync(connection, "SET LOCAL idle_in_transaction_session_timeout = '5s'", cancellationToken);
         await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})", cancellationToken);
-        // Whoever may not make schemas is refused even if it is there.
+        // Check first, because CREATE SCHEMA IF NOT EXISTS fails for a role without the CREATE privilege even if the
+        // schema exists.
         await ExecuteAsync(
             connection, $"DO $$ BEGIN IF to_regnamespace('{Schema}') IS NULL THEN CREATE SCHEMA {Schema}; END IF; END $$", cancellationToken);
-        // A pooler may have dropped the search path: the tables would be made among the application's own.
+        // If a pooler dropped the search path, the tables would be created in the application's schema.
         await using (var where = new NpgsqlCommand("SELECT current_schema()", connection))
         {
             if (await where.ExecuteScalarAsync(cancellationToken) is not Schema)
             {
                 throw new DatabaseRefusedException(
-                    "The session doesn't have the search path that it asked for: a pooler in between is not supported, connect to the server directly.");
+                    "The session does not have the requested search path, which indicates an unsupported connection pooler. Connect to the PostgreSQL server directly.");
             }
         }
         await ExecuteAsync(connection, Tables, cancellationToken);

@@ -6,14 +6,15 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The witness of a group's only peer: a row in the peer's own database, and a file where the machine keeps one. The row goes back in time together with the
-/// peer, but then it names another moment of the server than the server's own. The file tells what the row can't: that the server itself was put back.
+/// The durability marker of a single-peer group. It consists of a row in the peer's own database and, if the machine
+/// keeps one, a file. The row is rolled back together with the peer, but its recorded server identity then differs from
+/// the actual one. The file detects what the row cannot, which is a rollback of the whole server.
 /// </summary>
 /// <remarks>
-/// A second row, with peer id 0, holds the <see cref="DatabaseMoment.Origin"/> in its <c>system_id</c> column. Earlier
+/// A second row, with peer ID 0, stores the <see cref="DatabaseMoment.Origin"/> in its <c>system_id</c> column. Earlier
 /// versions never read or overwrite that row, so it needs no schema step and stays valid while they run the peer.
 /// </remarks>
-/// <param name="folder">The directory of the file, or null if the machine keeps no file.</param>
+/// <param name="folder">The directory of the file, or <see langword="null"/> if the machine keeps no file.</param>
 internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IWitness
 {
     private readonly IWitness _row = table.Of(key, storageId);
@@ -22,7 +23,8 @@ internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid sto
     private long _epochInRow = -1;
     private long _originInRow;
 
-    /// <returns>Its moment is the row's.</returns>
+    /// <summary>Reads the row and the file, and merges them.</summary>
+    /// <returns>The merged marker, whose database moment comes from the row.</returns>
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
         StorageWitness? stored = await _row.ReadAsync(cancellationToken);
@@ -42,7 +44,10 @@ internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid sto
             await _file.PrepareAsync(moment, cancellationToken);
     }
 
-    /// <summary>The row is written with each activation alone, since what it knows of single writes goes back with them.</summary>
+    /// <summary>
+    /// Updates the marker. The row is written only once per activation, because its record of individual writes would
+    /// be rolled back with them.
+    /// </summary>
     public async Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken)
     {
         if (witness.Mark.Epoch != _epochInRow || witness.Verdict is not null)
@@ -64,7 +69,9 @@ internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid sto
             await _file.DeleteAsync(cancellationToken);
     }
 
-    /// <summary>The epoch keeps a late write of an earlier activation from overwriting the origin.</summary>
+    /// <summary>
+    /// Stores the origin. The epoch prevents a late write of an earlier activation from overwriting it.
+    /// </summary>
     private async Task WriteOriginAsync(long epoch, long origin, CancellationToken cancellationToken)
     {
         if (origin == _originInRow)

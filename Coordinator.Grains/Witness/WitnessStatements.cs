@@ -5,17 +5,19 @@ using Npgsql;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>
-/// The SQL of the <see cref="WitnessTable"/>. Invariants: each storage id has a row of its own, so a peer's earlier storage
-/// is not affected; a mark is overwritten only by one that covers it, and a verdict never. So neither a late write of a
-/// silo that was declared dead, nor storage that went back in time, erases what is known. Mark and verdict have separate
-/// checksums, since one may be written without the other.
-/// </summary>
+/// <summary>The SQL statements of the <see cref="WitnessTable"/>.</summary>
+/// <remarks>
+/// Invariants: each storage ID has its own row, so a peer's earlier storage is not affected. A mark is overwritten only
+/// by a mark that covers it, and a verdict is never overwritten. Neither a late write from a dead silo nor rolled-back
+/// storage can therefore erase evidence. The mark and the verdict have separate checksums, because they can be written
+/// independently.
+/// </remarks>
 internal static class WitnessStatements
 {
     private const string Table = $"{OrleansTables.Schema}.peer_witness";
 
-    /// <exception cref="CorruptRowException">A checksum does not fit.</exception>
+    /// <summary>Reads a marker, or returns <see langword="null"/> if it has no row.</summary>
+    /// <exception cref="CorruptRowException">A checksum is wrong.</exception>
     public static async Task<StorageWitness?> ReadAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
     {
         await using var command = new NpgsqlCommand(
@@ -35,12 +37,12 @@ internal static class WitnessStatements
             verdict.Length > 0 ? verdict : null);
         return reader.GetInt32(5) == MarkChecksum(key, witness) && reader.GetInt32(7) == VerdictChecksum(key, storageId, verdict)
             ? witness
-            : throw new CorruptRowException($"table {Table}, peer {key}, storage {storageId}: checksum");
+            : throw new CorruptRowException($"table {Table}, peer {key}, storage {storageId}: checksum mismatch");
     }
 
-    /// <summary>All or none of them.</summary>
-    /// <param name="rows">None twice.</param>
-    /// <returns>The marks that they hold now.</returns>
+    /// <summary>Writes the markers atomically.</summary>
+    /// <param name="rows">The markers, without duplicates.</param>
+    /// <returns>The marks that the rows now contain.</returns>
     public static async Task<StorageMark[]> WriteAsync(
         NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
@@ -54,7 +56,7 @@ internal static class WitnessStatements
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; await reader.ReadAsync(); i++)
             held[i] = new StorageMark(rows[i].Witness.Mark.StorageId, reader.GetInt64(0), reader.GetInt64(1));
-        // Only the end of the answer confirms that all this is committed.
+        // The commit is confirmed only at the end of the response.
         await reader.NextResultAsync();
         return held;
     }
@@ -67,7 +69,7 @@ internal static class WitnessStatements
         return await command.ExecuteNonQueryAsync() > 0;
     }
 
-    // Always in the same order: two silos that write the same rows must not deadlock.
+    // Write in key order, so that two silos that write the same rows cannot deadlock.
     private static NpgsqlBatchCommand Marks(IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
         var command = new NpgsqlBatchCommand(
@@ -91,7 +93,9 @@ internal static class WitnessStatements
         return command;
     }
 
-    /// <summary>After their marks, which have locked the rows.</summary>
+    /// <summary>
+    /// Builds the command that stores the verdicts. It must follow the command for the marks, which locks the rows.
+    /// </summary>
     private static NpgsqlBatchCommand Verdicts(IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
         var command = new NpgsqlBatchCommand(
@@ -107,7 +111,7 @@ internal static class WitnessStatements
         return command;
     }
 
-    /// <summary>In the order of the rows.</summary>
+    /// <summary>Builds the query that returns the stored marks in the order of the given rows.</summary>
     private static NpgsqlBatchCommand Held(IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
         var command = new NpgsqlBatchCommand(
@@ -121,7 +125,10 @@ internal static class WitnessStatements
         return command;
     }
 
-    /// <summary>Whether any peer had voted or acknowledged something. One that has not is of a founding that was cut short.</summary>
+    /// <summary>
+    /// Returns whether any peer has voted or acknowledged an entry. A marker without any write comes from an
+    /// interrupted bootstrap.
+    /// </summary>
     public static async Task<bool> HavePromisesAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand($"SELECT EXISTS (SELECT FROM {Table} WHERE write_seq > 0 OR verdict <> '')", connection);

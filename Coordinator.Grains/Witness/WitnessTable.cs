@@ -8,17 +8,23 @@ using Npgsql;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// A table beside the grain directory in which all silos record how far the storage of their peers has come (rule 4).
-/// Thread-safe. Invariants: a row never goes back, however late a write arrives (<see cref="WitnessStatements"/>); it
-/// vouches only for storage on another server, since both would go back together on its own (but see <see cref="RenewableWitness"/>); writes that wait while a
-/// statement runs go into the next one, so a silo takes two connections however many peers it has.
+/// The table in the grain directory's database in which all silos store the durability markers of their peers (rule 4).
+/// This type is thread-safe.
 /// </summary>
+/// <remarks>
+/// Invariants: a row never moves backward, even if a write arrives late (<see cref="WitnessStatements"/>). A marker
+/// confirms only storage on another PostgreSQL server, because on the same server both would be rolled back together
+/// (but see <see cref="RenewableWitness"/>). Writes are batched, so a silo uses two connections regardless of its
+/// number of peers.
+/// </remarks>
 internal sealed class WitnessTable : IAsyncDisposable
 {
-    /// <summary>Rows of one statement.</summary>
+    /// <summary>The maximum number of rows per statement.</summary>
     private const int RowsMax = 1024;
 
-    /// <summary>After each statement: a silo whose peers are all busy writes in few large ones, not in many small ones.</summary>
+    /// <summary>
+    /// The delay after each statement, so that a busy silo writes a few large batches instead of many small ones.
+    /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
     private readonly DatabaseConnections _connections;
@@ -33,14 +39,19 @@ internal sealed class WitnessTable : IAsyncDisposable
     private readonly Task _writing;
     private bool _toldOfServer;
 
-    /// <param name="connectionString">Of the grain directory's database, in which the tables are installed.</param>
-    /// <exception cref="DatabaseRefusedException">It can't be one.</exception>
+    /// <param name="connectionString">
+    /// The connection string of the grain directory's database, in which the tables are installed.
+    /// </param>
+    /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
     public WitnessTable(string connectionString, TimeProvider time, ILogger log)
         : this(new PeerDatabaseOptions { ConnectionString = connectionString }, isOfItsOwnServer: false, time, log)
     {
     }
 
-    /// <param name="isOfItsOwnServer">Rows tell of peers in this very database: they keep its moment, and whoever reads them knows what that means.</param>
+    /// <param name="isOfItsOwnServer">
+    /// Whether the markers describe peers in this same database. If so, the rows keep the database moment, and the
+    /// reader is responsible for interpreting it.
+    /// </param>
     public WitnessTable(PeerDatabaseOptions database, bool isOfItsOwnServer, TimeProvider time, ILogger log)
     {
         _connections = new DatabaseConnections(database, time);
@@ -52,9 +63,9 @@ internal sealed class WitnessTable : IAsyncDisposable
 
     public IWitness Of(PeerKey key, Guid storageId) => new TableWitness(this, key, storageId);
 
-    /// <summary>Null: there is no row.</summary>
+    /// <summary>Reads a marker, or returns <see langword="null"/> if it has no row.</summary>
     /// <exception cref="CorruptRowException">
-    /// It is damaged. It is gone then: what is written next has nothing that it could be compared with.
+    /// The row is corrupt. It is deleted, because the next write cannot be compared with it.
     /// </exception>
     public async Task<StorageWitness?> ReadAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
@@ -76,12 +87,12 @@ internal sealed class WitnessTable : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether peers of any storage have promised something.</summary>
+    /// <summary>Returns whether any peer has voted or acknowledged an entry.</summary>
     public Task<bool> KnowPromisesAsync(CancellationToken cancellationToken) =>
         AskAsync(WitnessStatements.HavePromisesAsync, cancellationToken);
 
-    /// <summary>Until the row holds it, or something that it doesn't cover.</summary>
-    /// <returns>What the row holds.</returns>
+    /// <summary>Waits until the row contains the marker or a mark that the marker does not cover.</summary>
+    /// <returns>The mark that the row contains.</returns>
     public async Task<StorageMark> WriteAsync(PeerKey key, StorageWitness witness, CancellationToken cancellationToken)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
@@ -93,7 +104,7 @@ internal sealed class WitnessTable : IAsyncDisposable
     public Task DeleteAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
         AskAsync(connection => WitnessStatements.DeleteAsync(connection, key, storageId), cancellationToken);
 
-    /// <summary>Writes that wait are not made any more.</summary>
+    /// <summary>Closes the connections. Queued writes are discarded.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -101,7 +112,10 @@ internal sealed class WitnessTable : IAsyncDisposable
         await _connections.DisposeAsync();
     }
 
-    /// <summary>Without the moment nothing vouches; what speaks against the storage stays.</summary>
+    /// <summary>
+    /// Clears the database moment of a peer on the table's own server, so that the marker cannot confirm its storage.
+    /// Evidence of a rollback is kept.
+    /// </summary>
     private StorageWitness ForServer(long server, StorageWitness witness) =>
         witness.Moment.System == server && !_isOfItsOwnServer ? witness with { Moment = default } : witness;
 
@@ -118,14 +132,14 @@ internal sealed class WitnessTable : IAsyncDisposable
             }
             catch (Exception e) when (!_stopping.IsCancellationRequested)
             {
-                // No fault of the database: it stops those peers, and no others.
+                // This is not a database failure, so stop only the peers in this batch.
                 gathered.ForEach(noted => noted.Held.SetException(e));
             }
             await Task.Delay(Pause, _time, _stopping.Token);
         }
     }
 
-    /// <summary>One of each row, in the order that they came.</summary>
+    /// <summary>Dequeues the next batch in arrival order, with at most one write per row.</summary>
     private List<Noted> Gather()
     {
         List<Noted> gathered = [];
@@ -150,11 +164,14 @@ internal sealed class WitnessTable : IAsyncDisposable
         return await WitnessStatements.WriteAsync(connection, [.. gathered.Select(one => (one.Key, ForServer(server, one.Witness)))]);
     }
 
-    /// <summary>Not asked where it doesn't matter: a peer that changes its silo waits for that.</summary>
+    /// <summary>
+    /// Returns the server's system identifier. The query is skipped when the value is not needed, because it delays a
+    /// peer that is moving between silos.
+    /// </summary>
     private async Task<long> SystemOfAsync(NpgsqlConnection connection) =>
         _isOfItsOwnServer ? 0 : (await ServerHistory.ReadMomentAsync(connection)).System;
 
-    /// <summary>One at a time, apart from writes.</summary>
+    /// <summary>Runs a command other than a marker write. Such commands run one at a time.</summary>
     private async Task<T> AskAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
@@ -169,7 +186,10 @@ internal sealed class WitnessTable : IAsyncDisposable
         }
     }
 
-    /// <summary>However long the database is away: an activation must not go on without it, and a peer that runs does.</summary>
+    /// <summary>
+    /// Retries a command for as long as the database is unavailable. An activation must wait for the result, but a
+    /// running peer continues in the meantime.
+    /// </summary>
     private async Task<T> UntilAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
@@ -180,7 +200,7 @@ internal sealed class WitnessTable : IAsyncDisposable
                 return await _connections.UseAsync(
                     async connection =>
                     {
-                        // After a switchover, a pooled connection can still lead to the database that the peer has left.
+                        // After a switchover, a pooled connection can still lead to the old database.
                         if (_isOfItsOwnServer)
                             await _connections.RequireWritableAsync(connection);
                         return await command(connection);
@@ -195,7 +215,7 @@ internal sealed class WitnessTable : IAsyncDisposable
         }
     }
 
-    /// <summary>What is to be written of a peer, and what its row holds after that.</summary>
+    /// <summary>A queued marker write, and the mark that the row contains afterward.</summary>
     private sealed record Noted(PeerKey Key, StorageWitness Witness)
     {
         public TaskCompletionSource<StorageMark> Held { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

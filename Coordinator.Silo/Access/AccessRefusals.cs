@@ -2,15 +2,18 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>Alike refusals, as often as they came.</summary>
-/// <param name="Caller">Empty: nobody has said who it was.</param>
+/// <summary>A set of identical access rejections, with their count and the times of the first and last.</summary>
+/// <param name="Caller">The caller's name, or empty if the caller is anonymous.</param>
 internal sealed record AccessRefusal(
     string Caller, string Address, string What, ErrorCode Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);
 
 /// <summary>
-/// Whom this silo has refused for want of a right or of a good token since its start. Not in the log: a stranger could fill that.
-/// Invariant: alike ones are one line, and of those the latest are kept. Thread-safe.
+/// Records the requests that this silo has rejected since startup for a missing permission or an invalid token.
 /// </summary>
+/// <remarks>
+/// The records are not in the replicated log, because an unauthenticated caller could fill it. Identical rejections
+/// share one record, and only the most recent records are kept. This type is thread-safe.
+/// </remarks>
 internal sealed class AccessRefusals(TimeProvider? time = null)
 {
     public const int KeptMax = 1000;
@@ -20,7 +23,7 @@ internal sealed class AccessRefusals(TimeProvider? time = null)
     private readonly Dictionary<(string, string, string, ErrorCode), LinkedListNode<AccessRefusal>> _alike = [];
     private readonly LinkedList<AccessRefusal> _byTime = new();
 
-    /// <summary>The latest first.</summary>
+    /// <summary>Returns the recorded rejections, most recent first.</summary>
     public IReadOnlyList<AccessRefusal> Latest()
     {
         lock (_lock)

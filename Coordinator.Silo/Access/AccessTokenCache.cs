@@ -7,14 +7,16 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>
-/// Looks access tokens up in the first group's state, and remembers the answer for a moment. Invariants: a token that has expired
-/// is refused at once, one that was ended within <see cref="FoundFor"/>; a token that was just made is found; and however many wrong ones
-/// come, the good ones stay remembered. Thread-safe.
-/// </summary>
+/// <summary>Looks up access tokens in the first group's state and caches the results briefly.</summary>
+/// <remarks>
+/// An expired token is rejected immediately, and a revoked token within <see cref="FoundFor"/>. A newly created token
+/// is always found. Invalid tokens never evict valid tokens from the cache. This type is thread-safe.
+/// </remarks>
 internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
 {
-    /// <summary>How every token of this service begins, so that people and scanners recognise one that has leaked.</summary>
+    /// <summary>
+    /// The prefix of every access token, which lets people and secret scanners recognize a leaked token.
+    /// </summary>
     public const string Prefix = "crd_";
 
     public static readonly TimeSpan FoundFor = TimeSpan.FromSeconds(3);
@@ -22,7 +24,10 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     private static readonly TimeSpan MissedFor = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
-    /// <summary>A token that was confirmed so long before the group fell silent counts as good until it is heard again.</summary>
+    /// <summary>
+    /// A token that was confirmed within this time before the group became unresponsive stays valid until the group
+    /// responds again.
+    /// </summary>
     private static readonly TimeSpan StillGoodFor = TimeSpan.FromMinutes(1);
     private const int RememberedMax = 10_000;
     private const int SecretBytes = 32;
@@ -37,23 +42,34 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
 
     public static ByteString HashOf(string token) => ByteString.CopyFrom(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
 
-    /// <returns>The token, or null if it is not good; with an error the group can't say now.</returns>
-    /// <param name="address">Of who shows it.</param>
+    /// <summary>Looks up an access token.</summary>
+    /// <param name="address">The address of the caller that presents the token.</param>
+    /// <returns>
+    /// The token, or null if it is invalid. An error code means that the group cannot verify the token now.
+    /// </returns>
     public Task<(AccessTokenInfo? Token, ErrorCode Error)> FindAsync(string token, string address, CancellationToken abandoned) =>
         FindAsync(HashOf(token), address, abandoned);
 
-    /// <summary>Of somebody who was let in by it. As long as the group can't say, it is.</summary>
+    /// <summary>
+    /// Checks whether the token of an authenticated caller is still valid. The token counts as valid while the group
+    /// cannot verify it.
+    /// </summary>
     public async Task<bool> IsStillGoodAsync(string token, CancellationToken abandoned) =>
         await FindAsync(HashOf(token), stranger: null, abandoned) is { Token: not null } or { Error: not ErrorCode.Ok };
 
-    /// <param name="stranger">The address of who shows it; null: it was good before, and whatever else comes from there the group is asked.</param>
+    /// <summary>Looks up an access token by its hash.</summary>
+    /// <param name="stranger">
+    /// The address of the caller, or null if the token was valid before. In that case the lookup is not throttled by
+    /// other requests from the address.
+    /// </param>
     private async Task<(AccessTokenInfo? Token, ErrorCode Error)> FindAsync(ByteString hash, string? stranger, CancellationToken abandoned)
     {
         if (_found.TryGetValue(hash, out Entry? known) && time.GetElapsedTime(known.At) < FoundFor)
             return (Unexpired(known.Token), ErrorCode.Ok);
         if (known is null && _missedAt.TryGetValue(hash, out long missedAt) && time.GetElapsedTime(missedAt) < MissedFor)
             return (null, ErrorCode.Ok);
-        // It is looked up to the end and remembered, so that who gives up too early finds it the next time.
+        // The lookup completes and is cached even after cancellation, so that a caller with a short timeout succeeds on
+        // its next attempt.
         return await LookUpAsync(hash, known, known is null ? stranger : null).WaitAsync(abandoned);
     }
 
@@ -63,7 +79,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         long now = time.GetTimestamp();
         if (answer.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound or ErrorCode.InvalidRequest))
         {
-            // Without the group nothing can be changed either: what was good when it was last heard still is.
+            // Tokens cannot be revoked while the group is unavailable. A token that was valid at the group's last
+            // response therefore stays valid.
             if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _heardAt)) > StillGoodFor)
                 return (null, answer.Error);
             _found[hash] = known with { At = now };
@@ -88,9 +105,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     }
 
     /// <summary>
-    /// A replica here answers without a quorum. If it is up to date, only what it does not know may be newer than itself; and however old
-    /// it is, nobody has made up what it knows.
+    /// Queries the group for a token, using the local replica when possible because it needs no quorum.
     /// </summary>
+    /// <remarks>
+    /// If the local replica is current, only a token that it does not know needs a quorum read. A token that even a
+    /// stale replica knows is not a guess and is therefore not throttled.
+    /// </remarks>
     private async Task<QueryAnswer> AskAsync(ByteString hash, string? stranger)
     {
         TokenSender? sender = stranger is null ? null : _wrong.SenderAt(stranger);
@@ -109,8 +129,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     }
 
     /// <summary>
-    /// The replica here may not have heard for long that a token was made or ended: where nobody else answers it is believed that one
-    /// is good, and not that there is none.
+    /// Tries a quorum read and falls back to the local replica, which may be stale. The fallback is trusted if it finds
+    /// the token, but not if it reports the token as missing.
     /// </summary>
     private async Task<QueryAnswer> AskElsewhereFirstAsync(ByteString hash)
     {
@@ -123,7 +143,7 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {
-            // No quorum answers.
+            // No quorum responded in time.
         }
         QueryAnswer here = tokens.HasReplica ? await AskAsync(hash, serializable: true, CancellationToken.None) : new QueryAnswer();
         return here.AccessTokens.Count > 0 ? here : new QueryAnswer { Error = ErrorCode.NoQuorum };
@@ -141,7 +161,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     private AccessTokenInfo? Unexpired(AccessTokenInfo token) =>
         token.ExpiresUnixMs != 0 && token.ExpiresUnixMs <= time.GetUtcNow().ToUnixTimeMilliseconds() ? null : token;
 
-    /// <param name="At">When the group was asked last.</param>
-    /// <param name="ConfirmedAt">When it has answered.</param>
+    /// <summary>A cached token.</summary>
+    /// <param name="At">The timestamp of the last query to the group.</param>
+    /// <param name="ConfirmedAt">The timestamp of the group's last confirmation.</param>
     private sealed record Entry(AccessTokenInfo Token, long At, long ConfirmedAt);
 }

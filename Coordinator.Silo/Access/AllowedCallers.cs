@@ -6,13 +6,14 @@ namespace Coordinator.Silo.Access;
 /// </summary>
 internal static class AllowedCallers
 {
-    /// <summary>Every host, or every origin.</summary>
+    /// <summary>The wildcard that matches every host or origin.</summary>
     public const string Any = "*";
 
     public const string HostAllowed = "NAME, NAME:PORT, *.DOMAIN or * (any)";
     public const string OriginAllowed = "SCHEME://NAME or SCHEME://NAME:PORT, without a path, or * (any)";
 
-    /// <returns>Null: no request can have it.</returns>
+    /// <summary>Parses an entry of AllowedHosts.</summary>
+    /// <returns>The normalized host, or null if no request can have this Host header.</returns>
     public static string? ParseHost(string text)
     {
         if (text == Any)
@@ -23,11 +24,13 @@ internal static class AllowedCallers
         string name = isAddress ? $"[{text}]" : text.TrimEnd('/');
         string plain = name.StartsWith("*.", StringComparison.Ordinal) ? name[2..] : name;
         return Parse($"http://{plain}") is { AbsolutePath: "/", UserInfo: "", Query: "", Fragment: "" }
-            ? HostString.FromUriComponent(name).Value // As the header's value is shown to who compares.
+            // Normalize the name in the same way as the header that it is compared with.
+            ? HostString.FromUriComponent(name).Value
             : null;
     }
 
-    /// <returns>Null: no request can have it.</returns>
+    /// <summary>Parses an entry of AllowedOrigins.</summary>
+    /// <returns>The normalized origin, or null if no request can have this Origin header.</returns>
     public static string? ParseOrigin(string text) => text is Any or "null" ? text
         : text.Contains("://", StringComparison.Ordinal) && Parse(text) is { AbsolutePath: "/" or "", UserInfo: "", Query: "", Fragment: "" } uri
             ? $"{uri.Scheme}://{uri.IdnHost}{(uri.IsDefaultPort ? "" : $":{uri.Port}")}"

@@ -2,12 +2,15 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>The origins whose pages may call the silo and read its answers, besides its own.</summary>
+/// <summary>
+/// The origins, in addition to the silo's own, whose pages are allowed to call the silo and read its responses.
+/// </summary>
 internal sealed class AllowedOrigins(HttpInterfaceOptions options)
 {
     private readonly HashSet<string> _origins =
         new(options.AllowedOrigins.Select(origin => AllowedCallers.ParseOrigin(origin) ?? origin), StringComparer.OrdinalIgnoreCase);
 
-    /// <param name="origin">As the header has it.</param>
+    /// <summary>Returns whether an origin is allowed.</summary>
+    /// <param name="origin">The value of the Origin header.</param>
     public bool Contains(string origin) => _origins.Contains(origin) || _origins.Contains(AllowedCallers.Any);
 }

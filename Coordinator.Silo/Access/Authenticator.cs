@@ -5,11 +5,15 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>
-/// Finds out who sends a request. Invariant: who shows something that is not good is refused, and never taken for somebody who has
-/// shown nothing. What a caller may do is decided elsewhere, where the request is applied or answered.
-/// </summary>
-/// <param name="believesApplication">Who was authenticated by the application in front shows nothing more: what else it has sent is not for this service.</param>
+/// <summary>Authenticates the caller of a request.</summary>
+/// <remarks>
+/// A caller with invalid credentials is rejected and is never treated as anonymous. Authorization happens later, where
+/// the command is applied or the query is served.
+/// </remarks>
+/// <param name="believesApplication">
+/// Whether to trust the hosting application's authentication. If true, the Authorization header of a caller that the
+/// application has authenticated is ignored.
+/// </param>
 internal sealed class Authenticator(
     HttpInterfaceOptions options, AccessTokenCache tokens, AccessRefusals refusals, TimeProvider time, bool believesApplication = false)
 {
@@ -17,7 +21,8 @@ internal sealed class Authenticator(
 
     private readonly JwtReader? _jwt = options.Jwt is { } jwt ? new JwtReader(jwt, time) : null;
 
-    // Blank is what an application has whose configuration lacks it: then nobody is the operator, and not whoever shows nothing.
+    // A blank token means that the application's configuration lacks the setting. There is then no operator, so an
+    // empty credential must not match.
     private bool HasOperator => !string.IsNullOrWhiteSpace(options.OperatorToken);
 
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
@@ -29,7 +34,7 @@ internal sealed class Authenticator(
             await Problems.WriteAsync(context, error, message);
             return;
         }
-        // Where nobody is the operator, somebody else has to bring the first policy.
+        // Without an operator, another caller must be able to install the first access policy.
         caller.Identity.Admitted = options.RequireAuthentication && HasOperator && !caller.Identity.Operator;
         context.Features.Set(caller);
         await next(context);
@@ -47,7 +52,7 @@ internal sealed class Authenticator(
                 : (caller, ErrorCode.Ok, "");
         }
         if (header is not [{ } text] || !text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
-            return Refuse("The header Authorization has no access token: it has to be \"Bearer\" and the token.");
+            return Refuse("The Authorization header contains no access token. Use the format \"Bearer TOKEN\".");
         return await FindAsync(text[Scheme.Length..].Trim(), Caller.AddressOf(context), context.RequestAborted);
     }
 
@@ -61,23 +66,28 @@ internal sealed class Authenticator(
         if (_jwt is not null && JwtReader.IsJwt(token))
             return await _jwt.ReadAsync(token, address, abandoned);
         if (!token.StartsWith(AccessTokenCache.Prefix, StringComparison.Ordinal))
-            return Refuse($"That is no access token of this service: they begin with {AccessTokenCache.Prefix}");
+            return Refuse($"The credential is not a Coordinator access token. Access tokens begin with \"{AccessTokenCache.Prefix}\".");
         (AccessTokenInfo? found, ErrorCode error) = await tokens.FindAsync(token, address, abandoned);
         if (error != ErrorCode.Ok)
-            return (null, error, "Whether the access token is good can't be found out now.");
+            return (null, error, "The access token cannot be verified right now. Try again later.");
         if (found is null)
-            return Refuse("The access token is not, or no longer, good.");
+            return Refuse("The access token is invalid, has expired or was revoked.");
         Identity identity = new() { Name = found.Identity, Groups = { found.Groups }, Address = address };
         return (new Caller(identity, cancelled => tokens.IsStillGoodAsync(token, cancelled)), ErrorCode.Ok, "");
     }
 
-    /// <summary>The options may get another one while the silo runs.</summary>
+    /// <summary>
+    /// Returns whether the token is the operator token. The option is read on each call because it can change while the
+    /// silo runs.
+    /// </summary>
     private bool IsOperators(string token) => HasOperator
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(token), Encoding.UTF8.GetBytes(options.OperatorToken!.Trim()));
 
     private static (Caller?, ErrorCode, string) Refuse(string message) => (null, ErrorCode.Unauthenticated, message);
 
-    /// <summary>The console asks for a token itself.</summary>
+    /// <summary>
+    /// Returns whether the request needs no authentication. The console page qualifies because it prompts for a token.
+    /// </summary>
     private static bool IsForEverybody(HttpContext context) =>
         StatusResource.IsHealth(context) || ConsolePage.Serves(context);
 }

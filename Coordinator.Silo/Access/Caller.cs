@@ -5,23 +5,29 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// Who sends requests, and whether what it has shown is still good: a connection can outlive the token that it was opened with.
+/// The identity of a caller and a way to revalidate its credential, because a connection can outlive the token that
+/// opened it.
 /// </summary>
-/// <param name="isStillGood">Null: it was shown for good, or nothing was shown.</param>
+/// <param name="isStillGood">
+/// Revalidates the credential. Null if the credential never expires or the caller is anonymous.
+/// </param>
 internal sealed class Caller(Identity identity, Func<CancellationToken, Task<bool>>? isStillGood = null)
 {
-    /// <summary>How soon a connection notices that its token has ended.</summary>
+    /// <summary>The interval at which a connection revalidates its token.</summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
 
-    public const string Ended = "The access token has ended: send another one.";
+    public const string Ended = "The access token has expired or was revoked. Send a new token.";
 
-    /// <summary>Grains and clients of the Orleans cluster: whoever is in it is trusted with what this name may do.</summary>
+    /// <summary>
+    /// The caller for grains and clients of the Orleans cluster. Every member of that cluster has the permissions of
+    /// this identity.
+    /// </summary>
     public static readonly Caller Orleans = new(new Identity { Name = "orleans" });
 
-    /// <summary>Never changed: it goes along in all that the caller asks for.</summary>
+    /// <summary>The caller's identity. It is shared by all requests of the caller and must not be modified.</summary>
     public Identity Identity => identity;
 
-    /// <summary>Where the requests come from. It goes along, for the audit log.</summary>
+    /// <summary>The caller's network address, which is included in requests for the audit log.</summary>
     public string Address => identity.Address;
 
     public bool IsForGood => isStillGood is null;
@@ -29,7 +35,9 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     public Task<bool> IsStillGoodAsync(CancellationToken abandoned) =>
         isStillGood is null ? Task.FromResult(true) : isStillGood(abandoned);
 
-    /// <summary>Ends when what the caller has shown is no longer good, or with <paramref name="ended"/>.</summary>
+    /// <summary>
+    /// Completes when the caller's credential becomes invalid or <paramref name="ended"/> is canceled.
+    /// </summary>
     public async Task WhenOutdatedAsync(TimeProvider time, CancellationToken ended)
     {
         if (IsForGood)
@@ -45,13 +53,13 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)
         {
-            // What was opened with it has ended before.
+            // The connection or request ended before the credential did.
         }
     }
 
     /// <summary>
-    /// By its certificate, which was verified when it connected; or as the application in front has authenticated it: its name, and
-    /// its roles as groups.
+    /// Identifies the caller by its client certificate, which was verified on connection. Without a certificate, uses
+    /// the name and roles of the user that the hosting application has authenticated.
     /// </summary>
     public static Caller Of(HttpContext context) => ClientCertificates.Of(context) is { } certificate
         ? new Caller(ClientCertificates.IdentityOf(certificate, AddressOf(context)))
@@ -66,19 +74,28 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         })
         : new Caller(new Identity { Address = AddressOf(context) });
 
-    /// <summary>As <see cref="ClaimsPrincipal.IsInRole"/> finds them: each identity says what its roles are called.</summary>
+    /// <summary>
+    /// Returns the user's roles as <see cref="ClaimsPrincipal.IsInRole"/> finds them. Each identity defines its own
+    /// role claim type.
+    /// </summary>
     private static IEnumerable<string> RolesOf(ClaimsPrincipal user) => user.Identities
         .SelectMany(identity => identity.Claims.Where(claim => claim.Type == identity.RoleClaimType || claim.Type == ClaimTypes.Role))
         .Select(claim => claim.Value);
 
-    /// <summary>Of what a token, a certificate or an application says: what can't be a group's name is left out, and so is what is too many.</summary>
+    /// <summary>
+    /// Converts names from a token, certificate or application to groups. Invalid names and names beyond the limit are
+    /// dropped.
+    /// </summary>
     public static IEnumerable<string> GroupsOf(IEnumerable<string> names) => names.Where(IsUsable).Distinct().Take(AccessRules.GroupsMax);
 
-    /// <summary>Whether an identity or a group may be called so.</summary>
+    /// <summary>Returns whether the name is valid for an identity or a group.</summary>
     public static bool IsUsable(string name) => name.Length > 0 && ResourceName.LabelProblem(name) is null;
 
     public static string AddressOf(HttpContext context) => Written(context.Connection.RemoteIpAddress) ?? "";
 
-    /// <summary>One that listens on both kinds of addresses sees those of IPv4 as a part of IPv6.</summary>
+    /// <summary>
+    /// Formats an address. A dual-stack listener reports IPv4 addresses as IPv4-mapped IPv6 addresses, which are
+    /// converted back.
+    /// </summary>
     private static string? Written(IPAddress? address) => (address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address)?.ToString();
 }

@@ -8,15 +8,16 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>
-/// The only way from a client's request to a group, whatever protocol the client speaks. Invariant: a request reaches a
-/// group only when it has passed the shared rules, belongs to that group and names its caller; and whatever fails is
-/// answered with an error code. The only exception is the cancellation of a caller that has left.
-/// </summary>
-/// <param name="gateways">One for each group, in the order of the groups' numbers.</param>
+/// <summary>The only path from a client request to a group, for all protocols.</summary>
+/// <remarks>
+/// A request reaches a group only if it passes the shared validation rules, belongs to that group and carries its
+/// caller's identity. Every failure becomes a response with an error code, except cancellation by a caller that has
+/// disconnected.
+/// </remarks>
+/// <param name="gateways">One gateway per group, ordered by group number.</param>
 /// <param name="options">Required, so that no client can bypass the secret keys or the checked prefixes.</param>
-/// <param name="quota">Null: callers may ask as much as they like.</param>
-/// <param name="watches">Null: callers may watch as much as they like.</param>
+/// <param name="quota">The request rate limit, or null for no limit.</param>
+/// <param name="watches">The watch limit, or null for no limit.</param>
 internal sealed class CheckedGateway(
     IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRefusals? refusals = null, RequestQuota? quota = null,
     WatchQuota? watches = null)
@@ -28,21 +29,29 @@ internal sealed class CheckedGateway(
 
     public IReadOnlyList<GroupGateway> Gateways => gateways;
 
-    /// <summary>Whether its value is shown only to whoever asks for that very key.</summary>
+    /// <summary>
+    /// Returns whether the key is secret. The value of a secret key is returned only to a caller that requests that
+    /// exact key.
+    /// </summary>
     public bool IsSecret(string key) => _secrets.IsSecret(key);
 
     /// <inheritdoc cref="IsSecret(string)"/>
     public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
 
-    /// <summary>How many the identity has open at this silo.</summary>
+    /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
 
-    /// <param name="requestedGroup">The group that the request names; null: it follows from the names in the request.</param>
-    /// <param name="isCounted">False: it belongs to a request that the caller's quota was asked for already.</param>
+    /// <summary>Validates, routes and executes a request.</summary>
+    /// <param name="requestedGroup">
+    /// The group that the request specifies, or null to derive it from the names in the request.
+    /// </param>
+    /// <param name="isCounted">
+    /// False if this is part of a request that was already charged to the caller's quota.
+    /// </param>
     public Task<CommandAnswer> ExecuteAsync(
         int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true)
     {
-        // Whatever a client has put there: it can't choose who it is.
+        // Overwrite any value from the client, which must not choose its own identity.
         command.Caller = AccessRules.RecordedName(caller.Identity);
         command.Identity = caller.Identity;
         return RequestMetrics.MeasureAsync(
@@ -50,7 +59,7 @@ internal sealed class CheckedGateway(
     }
 
     /// <inheritdoc cref="ExecuteAsync"/>
-    /// <param name="showsSecrets">False: nobody will be shown the values of secret keys.</param>
+    /// <param name="showsSecrets">False if the values of secret keys will not be shown to any caller.</param>
     public Task<QueryAnswer> QueryAsync(
         int? requestedGroup, Query query, Caller caller, CancellationToken abandoned, bool showsSecrets = true, bool isCounted = true)
     {
@@ -85,9 +94,9 @@ internal sealed class CheckedGateway(
             e =>
             {
                 logger.CommandFailed(e, command.OperationCase);
-                // It may have been proposed before it failed, so nothing less can be said (rule 15).
+                // The command may have been proposed before the failure, so its outcome is unknown (rule 15).
                 return (ErrorCode.OutcomeUnknown,
-                    "The silo failed while it worked on the command: it may or may not have happened.");
+                    "An internal server error occurred while processing the command. The command may or may not have been applied.");
             },
             abandoned);
 
@@ -99,7 +108,8 @@ internal sealed class CheckedGateway(
         async group =>
         {
             QueryAnswer answer = await group.QueryAsync(query, abandoned);
-            // An application asks for the releases of shorter prefixes too, and may not see them: that is no offence.
+            // Applications also query the rollouts of parent prefixes, which they may not be allowed to read. Do not
+            // record that as a rejection.
             if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
                 refusals?.Note(caller, query.QueryCase, answer.Error);
             if (answer.Error == ErrorCode.PermissionDenied)
@@ -110,7 +120,7 @@ internal sealed class CheckedGateway(
         e =>
         {
             logger.QueryFailed(e, query.QueryCase);
-            return (ErrorCode.Internal, "The silo failed while it worked on the query.");
+            return (ErrorCode.Internal, "An internal server error occurred while processing the query.");
         },
         abandoned);
 
@@ -121,7 +131,7 @@ internal sealed class CheckedGateway(
         {
             KeepAliveAnswer answer = await gateway.KeepAliveAsync(
                 new SessionKeepAlive { SessionId = sessionId, Identity = caller.Identity }, abandoned);
-            // To all but its owner a session is as if it were not there.
+            // Hide the existence of a session from every caller except its owner.
             if (answer.Error == ErrorCode.PermissionDenied)
                 answer.Error = ErrorCode.SessionNotFound;
             return answer;
@@ -134,13 +144,16 @@ internal sealed class CheckedGateway(
         },
         abandoned);
 
-    /// <summary>A page with an error is the last.</summary>
+    /// <summary>Streams the pages of a new watch. A page with an error is the last page.</summary>
     /// <inheritdoc cref="ExecuteAsync"/>
     public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, CancellationToken abandoned) =>
         WatchAsync(requestedGroup, watch, caller, isNew: true, abandoned);
 
-    /// <summary>Later pages of a watch that has begun: it counts for its caller's quotas already, and outlasts any time without a leader.</summary>
-    /// <param name="next">Where it stands; only read.</param>
+    /// <summary>
+    /// Streams the later pages of an established watch. The watch is already charged to its caller's quotas, and it
+    /// survives any period without a leader.
+    /// </summary>
+    /// <param name="next">The position of the watch. This method does not modify it.</param>
     public async IAsyncEnumerable<WatchPage> GoOnWatchingAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
     {
         bool isUnserved;
@@ -150,7 +163,8 @@ internal sealed class CheckedGateway(
             bool isFirst = true;
             await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
             {
-                // The gateway takes it for a new one, and has waited for a leader as long as a request may.
+                // The gateway treats the watch as new and gives up after the request timeout if there is no leader.
+                // Retry in that case.
                 isUnserved = isFirst && page.Error == ErrorCode.NoQuorum;
                 isFirst = false;
                 if (!isUnserved)
@@ -219,7 +233,7 @@ internal sealed class CheckedGateway(
             e =>
             {
                 logger.WatchFailed(e, watch.WatchCase);
-                return (ErrorCode.Internal, "The silo failed while it worked on the watch.");
+                return (ErrorCode.Internal, "An internal server error occurred while processing the watch.");
             },
             abandoned);
     }
@@ -233,11 +247,14 @@ internal sealed class CheckedGateway(
         e =>
         {
             logger.SaveFailed(e, group);
-            return (ErrorCode.Internal, "The silo failed while it took the snapshot.");
+            return (ErrorCode.Internal, "An internal server error occurred while taking the snapshot.");
         },
         abandoned);
 
-    /// <summary>Whoever is let in may see the peers, also without a quorum; to change them takes the permission administer.</summary>
+    /// <summary>
+    /// Handles a cluster administration request. Any admitted caller can list the peers, even without a quorum. Changes
+    /// require the administer permission.
+    /// </summary>
     public Task<ClusterAnswer> AdministerAsync(ClusterRequest request, Caller caller, CancellationToken abandoned) => AskAsync(
         new GroupRoute(request.Group, ClusterRules.Check(request) ?? GroupRules.Check(request.Group, Groups)),
         async group => (request.ReportInstance?.Prefix ?? request.FindInstances?.Prefix) is { } prefix
@@ -251,11 +268,14 @@ internal sealed class CheckedGateway(
         {
             logger.AdministrationFailed(e, request.RequestCase);
             return (ErrorCode.OutcomeUnknown,
-                "The silo failed while it worked on the request: it may or may not have happened. It is safe to repeat.");
+                "An internal server error occurred while processing the request. The request may or may not have been applied, and it is safe to retry.");
         },
         abandoned);
 
-    /// <summary>Whoever may read the settings. A release that instances can't run with is dropped by the silo that hears of it.</summary>
+    /// <summary>
+    /// Handles a request about application instances, which requires permission to read the settings. If the response
+    /// shows that instances cannot run with a rollout, this silo drops the rollout.
+    /// </summary>
     private async Task<ClusterAnswer> AskAboutInstancesAsync(
         GroupGateway group, ClusterRequest request, string prefix, Caller caller, CancellationToken abandoned)
     {
@@ -283,7 +303,8 @@ internal sealed class CheckedGateway(
         return answer;
     }
 
-    /// <param name="refusal">Of somebody who has to have the permission to administer.</param>
+    /// <summary>Returns the message for a failed authorization.</summary>
+    /// <param name="refusal">The result of a check for the administer permission.</param>
     private static string MessageOf(Caller caller, QueryAnswer refusal) =>
         refusal.Error == ErrorCode.PermissionDenied ? DenialText.OfAdministration(caller) : refusal.Message;
 
@@ -293,8 +314,9 @@ internal sealed class CheckedGateway(
         return code;
     }
 
-    /// <param name="refuse">Makes the answer that tells an error.</param>
-    /// <param name="explain">Logs what was thrown, and says what the client is told of it.</param>
+    /// <summary>Runs a request against its group and converts rejections and exceptions to error responses.</summary>
+    /// <param name="refuse">Creates an error response.</param>
+    /// <param name="explain">Logs an exception and returns the error to report to the client.</param>
     private async Task<TAnswer> AskAsync<TAnswer>(
         GroupRoute route, Func<GroupGateway, Task<TAnswer>> ask, Func<ErrorCode, string, TAnswer> refuse,
         Func<Exception, (ErrorCode Code, string Message)> explain, CancellationToken abandoned)

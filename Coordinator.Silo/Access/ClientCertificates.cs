@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Connections.Features;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>Certificates by which clients say who they are.</summary>
+/// <summary>Authenticates clients by their TLS certificates.</summary>
 internal static class ClientCertificates
 {
     private const string CommonName = "2.5.4.3";
@@ -14,25 +14,34 @@ internal static class ClientCertificates
 
     private static readonly object Believed = new();
 
-    /// <summary>Behind TLS with <see cref="IsSignedBy"/>. Another listener, of the application around, may let every certificate in.</summary>
+    /// <summary>
+    /// Marks a connection's client certificate as trusted. Use it only after TLS validation with
+    /// <see cref="IsSignedBy"/>, because another listener of the hosting application may accept any certificate.
+    /// </summary>
     public static ConnectionDelegate Believe(ConnectionDelegate next) => connection =>
     {
         connection.Items[Believed] = true;
         return next(connection);
     };
 
-    /// <returns>Null: the caller has shown none that says who it is.</returns>
+    /// <summary>
+    /// Returns the caller's client certificate, or null if the caller presented no trusted certificate.
+    /// </summary>
     public static X509Certificate2? Of(HttpContext context) =>
         context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(Believed) == true ? context.Connection.ClientCertificate : null;
 
-    /// <param name="authority">PEM. Read anew for each connection.</param>
+    /// <summary>Returns whether the certificate is signed by the authority and names an identity.</summary>
+    /// <param name="authority">The authority's PEM file, which is read again for each connection.</param>
     public static bool IsSignedBy(string authority, X509Certificate client, X509Chain? sent)
     {
         using X509Certificate2 own = new(client);
         return TrustedAuthority.HasSigned(authority, own, sent, TrustedAuthority.ForClients) && IdentityOf(own, "").Name.Length > 0;
     }
 
-    /// <summary>By the subject: its common name, with its organizational units as groups.</summary>
+    /// <summary>
+    /// Creates an identity from the certificate's subject. The common name is the identity's name, and the
+    /// organizational units are its groups.
+    /// </summary>
     public static Identity IdentityOf(X509Certificate2 certificate, string address)
     {
         string[] Named(string oid) =>

@@ -3,25 +3,29 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// CORS: lets pages of the allowed origins call the silo from a browser and read its answers, refusals included. Pages
-/// of other origins get none of these headers.
+/// Implements CORS. Pages of the allowed origins can call the silo from a browser and read its responses, including
+/// errors. Other origins receive no CORS headers.
 /// </summary>
 internal sealed class CrossOrigin(AllowedOrigins origins)
 {
     private const string Methods = "GET, HEAD, POST, PUT, DELETE";
 
-    /// <summary>The headers that the interface reads, and a wildcard for those that a proxy or tracing adds.</summary>
+    /// <summary>
+    /// The headers that the HTTP interface reads, plus a wildcard for headers that proxies or tracing add.
+    /// </summary>
     private const string RequestHeaders =
         "Content-Type, If-Match, If-None-Match, Last-Event-ID, X-Raft-Index, traceparent, Authorization, *";
 
     /// <summary>
-    /// To be called before anything can refuse the request: without these headers a page could not read why.
+    /// Adds the CORS headers. Call this before anything can reject the request, because a page cannot read an error
+    /// response without them.
     /// </summary>
     public void AddHeaders(HttpContext context)
     {
         if (AllowedOriginOf(context.Request) is not { } origin)
             return;
-        // As the last thing before the answer goes out: a fault clears the headers that were set before it.
+        // Set the headers just before the response starts, because exception handling clears headers that were set
+        // earlier.
         context.Response.OnStarting(() =>
         {
             IHeaderDictionary headers = context.Response.Headers;
@@ -32,7 +36,7 @@ internal sealed class CrossOrigin(AllowedOrigins origins)
         });
     }
 
-    /// <summary>Whether this is a preflight: the browser asks whether the page's own request may be sent.</summary>
+    /// <summary>Returns whether the request is a CORS preflight request from an allowed origin.</summary>
     public bool IsPreflight(HttpContext context) =>
         HttpMethods.IsOptions(context.Request.Method)
         && context.Request.Headers.AccessControlRequestMethod.Count > 0
@@ -44,7 +48,7 @@ internal sealed class CrossOrigin(AllowedOrigins origins)
         headers.AccessControlAllowMethods = Methods;
         headers.AccessControlAllowHeaders = RequestHeaders;
         headers.AccessControlMaxAge = "600";
-        // Asked for where a page from the internet calls a silo on the user's own machine or network.
+        // Browsers send this header when a public page calls a silo on the user's machine or private network.
         if (context.Request.Headers.ContainsKey("Access-Control-Request-Private-Network"))
             headers["Access-Control-Allow-Private-Network"] = "true";
         context.Response.StatusCode = StatusCodes.Status204NoContent;

@@ -4,22 +4,26 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// What somebody who lacks a right is told: who he is, and which right his request takes. Invariant: it follows from the request
-/// alone, so it is the same whether what was asked for exists or not.
+/// Builds the message of a PermissionDenied error, which names the caller and the required permission.
 /// </summary>
+/// <remarks>
+/// The message depends only on the request, so it does not reveal whether the requested resource exists.
+/// </remarks>
 internal static class DenialText
 {
     private static readonly string Administer = Right(Permission.Administer);
 
     public static string OfAdministration(Caller caller) => Of(caller, Administer);
 
-    /// <summary>It follows from who asks, not from whether there is a policy.</summary>
+    /// <summary>
+    /// Returns a hint about the administer permission. The hint depends on the caller, not on whether a policy exists.
+    /// </summary>
     private static string WhoElseMay(Caller caller, string right) =>
-        right == Administer && caller.Identity.Admitted ? " While no policy is enabled, only the operator has it." : "";
+        right == Administer && caller.Identity.Admitted ? " While no policy is enabled, only the operator has this permission." : "";
 
     public static string Of(Caller caller, Command command) => Of(caller, command.OperationCase switch
     {
-        Command.OperationOneofCase.CreateSession => "any permission, and without one there is no session",
+        Command.OperationOneofCase.CreateSession => "any permission, and a session requires at least one",
         Command.OperationOneofCase.AcquireLock when command.AcquireLock.Also.Count > 0 =>
             $"{Right(Permission.Hold)} for each of the {command.AcquireLock.Also.Count + 1} names",
         Command.OperationOneofCase.AcquireLock => Right(Permission.Hold, command.AcquireLock.Kind, command.AcquireLock.Name),
@@ -35,7 +39,7 @@ internal static class DenialText
         Command.OperationOneofCase.PutConfig => Right(Permission.Write, AccessKind.Config, command.PutConfig.Key),
         Command.OperationOneofCase.DeleteConfig => Right(Permission.Write, AccessKind.Config, command.DeleteConfig.Key),
         Command.OperationOneofCase.Transaction =>
-            $"{Right(Permission.Read)} for each key that is compared or read, and {Right(Permission.Write)} for each that is changed",
+            $"{Right(Permission.Read)} for each key that is compared or read, and {Right(Permission.Write)} for each key that is changed",
         Command.OperationOneofCase.RollBackConfig =>
             $"{Right(Permission.Read)} and {Right(Permission.Write)}{ForAll(AccessKind.Config, command.RollBackConfig.Prefix)}",
         Command.OperationOneofCase.CompactConfig or Command.OperationOneofCase.PutAccessPolicy
@@ -75,11 +79,12 @@ internal static class DenialText
         _ => null,
     });
 
-    /// <param name="right">Null: it has no name.</param>
+    /// <summary>Builds the message for a caller.</summary>
+    /// <param name="right">A description of the required permission, or null if there is none.</param>
     private static string Of(Caller caller, string? right)
     {
-        string who = caller.Identity.Name.Length == 0 ? "callers without a name" : $"\"{caller.Identity.Name}\"";
-        return right is null ? $"The access policy does not let {who} do that." : $"The access policy does not give {who} {right}.{WhoElseMay(caller, right)}";
+        string who = caller.Identity.Name.Length == 0 ? "anonymous callers" : $"\"{caller.Identity.Name}\"";
+        return right is null ? $"The access policy does not allow {who} to perform this operation." : $"The access policy does not grant {who} {right}.{WhoElseMay(caller, right)}";
     }
 
     private static string Right(Permission permission) => $"the permission \"{AccessPolicyJson.NameOf(permission)}\"";
@@ -88,7 +93,7 @@ internal static class DenialText
         where TKind : struct, Enum => $"{Right(permission)} for {AccessPolicyJson.NameOf(kind)} \"{name}\"";
 
     private static string ForAll<TKind>(TKind kind, string prefix)
-        where TKind : struct, Enum => $" for all names of the kind {AccessPolicyJson.NameOf(kind)}{Beginning(prefix)}";
+        where TKind : struct, Enum => $" for all {AccessPolicyJson.NameOf(kind)} names{Beginning(prefix)}";
 
     private static string Beginning(string prefix) => prefix.Length == 0 ? "" : $" that begin with \"{prefix}\"";
 }

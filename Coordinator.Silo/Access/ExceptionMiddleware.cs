@@ -3,7 +3,7 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>Answers whatever a request throws with problem details, so that every error has a code.</summary>
+/// <summary>Converts unhandled exceptions to problem details responses, so that every error has a code.</summary>
 internal sealed class ExceptionMiddleware(ILogger logger)
 {
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
@@ -14,7 +14,7 @@ internal sealed class ExceptionMiddleware(ILogger logger)
         }
         catch (Exception) when (context.RequestAborted.IsCancellationRequested)
         {
-            // The client has left: nobody is there to be told.
+            // The client has disconnected, so no response can be sent.
             context.Abort();
         }
         catch (BadHttpRequestException e) when (!context.Response.HasStarted)
@@ -34,7 +34,7 @@ internal sealed class ExceptionMiddleware(ILogger logger)
                 return;
             }
             context.Response.Clear();
-            await Problems.WriteAsync(context, ErrorCode.Internal, "The silo failed while it worked on the request.");
+            await Problems.WriteAsync(context, ErrorCode.Internal, "An internal server error occurred while processing the request.");
         }
     }
 }

@@ -5,11 +5,11 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>
-/// Keeps pages of other sites, open in a browser that reaches the silo, from calling it. A page that came by DNS
-/// rebinding has an unknown Host header, one of another site a foreign Origin. Command-line tools send no Origin and
-/// always pass.
-/// </summary>
+/// <summary>Prevents pages of other sites from calling the silo through a browser that can reach it.</summary>
+/// <remarks>
+/// A DNS rebinding request has an unknown Host header, and a cross-site request has a foreign Origin header.
+/// Command-line tools send no Origin header and always pass that check.
+/// </remarks>
 internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOrigins origins, ILogger logger)
 {
     private const int LoggedCharactersMax = 100;
@@ -20,22 +20,23 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
     public RequestRefusal? Check(HttpContext context)
     {
         HttpRequest request = context.Request;
-        // Load balancers name no host, or one of their own. What they are told is no secret.
+        // Health checks are exempt. Load balancers send no Host header or their own, and the health status is not
+        // secret.
         if (!StatusResource.IsHealth(context) && !IsOwnHost(request.Host, context.Connection.LocalIpAddress))
         {
             logger.ForbiddenHost(Printable(request.Host.Value ?? ""));
-            // Value, not ToString(): that throws for what is no valid international name.
+            // Use Value because ToString() throws for an invalid internationalized name.
             return new RequestRefusal(ErrorCode.ForbiddenHost,
-                $"This silo is not known as \"{request.Host.Value}\": use its address, or add the name to AllowedHosts.");
+                $"Host \"{request.Host.Value}\" is not allowed. Use the server's IP address, or add the name to AllowedHosts.");
         }
         if (request.Headers.Origin.Count == 0 || !ChangesState(context) || IsOwnOrigin(request))
             return null;
         logger.ForbiddenOrigin(request.Method, Printable(request.Headers.Origin.ToString()));
         return new RequestRefusal(ErrorCode.ForbiddenOrigin,
-            $"Pages of \"{request.Headers.Origin}\" may not call this silo: AllowedOrigins names those that may.");
+            $"Origin \"{request.Headers.Origin}\" is not allowed to call this server. To allow it, add it to AllowedOrigins.");
     }
 
-    // The port is not compared: through a tunnel it is another one, and a page that was rebound has another name.
+    // The port is not compared. A tunnel changes the port, and DNS rebinding is detected by the name.
     private bool IsOwnHost(HostString host, IPAddress? local)
     {
         if (!host.HasValue)
@@ -58,9 +59,7 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
         return false;
     }
 
-    /// <summary>
-    /// For the log. The header may come from anybody: it is cut short, and control characters are replaced.
-    /// </summary>
+    /// <summary>Makes an untrusted header safe to log by truncating it and replacing control characters.</summary>
     private static string Printable(string header) =>
         string.Concat(header.Take(LoggedCharactersMax).Select(c => char.IsControl(c) ? '?' : c));
 

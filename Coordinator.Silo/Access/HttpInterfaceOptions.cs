@@ -2,97 +2,137 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>The bounds and permissions of a silo's interfaces for clients.</summary>
+/// <summary>Limits and security options for a server's HTTP and WebSocket interfaces.</summary>
 public sealed class HttpInterfaceOptions
 {
     /// <summary>
-    /// Values of the Host header that are served besides loopback and the address the connection came in on; a name
-    /// ("silo-1.example") or a name with a port ("silo-1.example:7400").
+    /// Gets or sets the Host header values that the server accepts in addition to loopback addresses and the
+    /// connection's local address.
     /// </summary>
+    /// <value>Names ("silo-1.example") or names with a port ("silo-1.example:7400"). The default is empty.</value>
     public IReadOnlyList<string> AllowedHosts { get; set; } = [];
 
-    /// <summary>Origins ("https://console.example") that browsers may call from besides the silo's own; "*": any.</summary>
+    /// <summary>
+    /// Gets or sets the origins, in addition to the server's own, from which browsers are allowed to call the server.
+    /// </summary>
+    /// <value>Origins such as "https://console.example", or "*" for any origin. The default is empty.</value>
     public IReadOnlyList<string> AllowedOrigins { get; set; } = [];
 
     /// <summary>
-    /// Whoever does not say who it is gets no answer but that of the health checks. Otherwise the access policy alone decides what
-    /// such a caller may do.
+    /// Gets or sets a value indicating whether anonymous requests are rejected, except for health checks and the
+    /// console page.
     /// </summary>
+    /// <value>
+    /// The default is <see langword="false"/>, which leaves the permissions of anonymous callers to the access policy.
+    /// </value>
     public bool RequireAuthentication { get; set; }
 
-    /// <summary>Whoever has it may do everything, whatever the access policy says; null: nobody is the silo's operator.</summary>
+    /// <summary>
+    /// Gets or sets the operator token. A caller with this token has all permissions, regardless of the access policy.
+    /// </summary>
+    /// <value>The default is <see langword="null"/>, which means that the server has no operator.</value>
     public string? OperatorToken { get; set; }
 
-    /// <summary>Whose JSON Web Tokens are believed; null: nobody's.</summary>
+    /// <summary>Gets or sets the identity provider whose JSON Web Tokens the server accepts.</summary>
+    /// <value>The default is <see langword="null"/>, which accepts no JSON Web Tokens.</value>
     public JwtOptions? Jwt { get; set; }
 
     /// <summary>
-    /// Of 32 random bytes or more each. The values of secret keys are encrypted with the first, and can be read with all of them. All
-    /// silos need the same.
+    /// Gets or sets the encryption keys for secret configuration values. Each key must have at least 32 random bytes.
     /// </summary>
+    /// <remarks>The first key encrypts, and all keys can decrypt. All servers need the same keys.</remarks>
     public IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get; set; } = [];
 
-    /// <summary>Configuration keys that begin with one of these are secret, if there is a key to encrypt them with.</summary>
+    /// <summary>
+    /// Gets or sets the prefixes of secret configuration keys. They apply only if <see cref="SecretKeys"/> contains a
+    /// key.
+    /// </summary>
+    /// <value>The default is "secrets/".</value>
     public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
 
     /// <summary>
-    /// Configuration keys that begin with one of these are put or deleted only if the instances that run with them have nothing against it.
+    /// Gets or sets the prefixes of configuration keys that can be written or deleted only if no application instance
+    /// that uses them rejects the change.
     /// </summary>
+    /// <value>The default is empty.</value>
     public IReadOnlyList<string> CheckedPrefixes { get; set; } = [];
 
     /// <summary>
-    /// Most requests a second of one identity, or of one address where callers don't say who they are, over both interfaces; 0: as many
-    /// as come.
+    /// Gets or sets the maximum number of requests per second, across both interfaces, for each identity or for each
+    /// address of anonymous callers.
     /// </summary>
+    /// <value>The default is 0, which means no limit.</value>
     public int RequestsPerSecondMax { get; set; }
 
-    /// <summary>Most connections at a time, of both interfaces together.</summary>
+    /// <summary>Gets or sets the maximum number of concurrent connections across both interfaces.</summary>
+    /// <value>The default is 10,000.</value>
     public int ConnectionsMax { get; set; } = 10_000;
 
-    /// <summary>Most bytes of a JSON body.</summary>
+    /// <summary>Gets or sets the maximum size of a JSON request body, in bytes.</summary>
+    /// <value>The default is 64 KiB.</value>
     public int JsonBytesMax { get; set; } = 64 * 1024;
 
-    /// <summary>
-    /// Most requests of one WebSocket connection that are open at a time. Besides them there may be as many waits for what others
-    /// hold, as many requests that give something back or end a wait, and as many keep-alives: none of these keeps out another.
-    /// </summary>
+    /// <summary>Gets or sets the maximum number of pending requests on one WebSocket connection.</summary>
+    /// <remarks>
+    /// The limit applies separately to ordinary requests, waiting acquires, releases and cancellations, and
+    /// keep-alives, so that no category can block another.
+    /// </remarks>
+    /// <value>The default is 1,024.</value>
     public int OpenRequestsPerConnectionMax { get; set; } = 1024;
 
-    /// <summary>Most sessions whose end one WebSocket connection is told of.</summary>
+    /// <summary>
+    /// Gets or sets the maximum number of sessions for which one WebSocket connection receives end notifications.
+    /// </summary>
+    /// <value>The default is 1,024.</value>
     public int SessionsPerConnectionMax { get; set; } = 1024;
 
-    /// <summary>Most watches of one WebSocket connection that are open at a time.</summary>
+    /// <summary>Gets or sets the maximum number of open watches on one WebSocket connection.</summary>
+    /// <value>The default is 1,024.</value>
     public int WatchesPerConnectionMax { get; set; } = 1024;
 
     /// <summary>
-    /// Bytes that wait for one WebSocket client from which on none of its watches is asked for its next page, and large answers wait.
+    /// Gets or sets the number of bytes queued for one WebSocket client at which its watches pause and large responses
+    /// are deferred.
     /// </summary>
+    /// <value>The default is 1 MiB.</value>
     public int WatchBytesMax { get; set; } = 1024 * 1024;
 
-    /// <summary>
-    /// Most bytes of large answers that wait for one WebSocket client to read others; past it reads are done later. And most bytes of
-    /// all that is on its way to the client; past it the connection is closed.
-    /// </summary>
+    /// <summary>Gets or sets the limit on outgoing bytes for one WebSocket client.</summary>
+    /// <remarks>
+    /// If deferred large responses exceed the limit, further reads are postponed. If the data queued for sending
+    /// exceeds the limit, the connection is closed.
+    /// </remarks>
+    /// <value>The default is 32 MiB.</value>
     public int OutgoingBytesMax { get; set; } = 32 * 1024 * 1024;
 
-    /// <summary>How often a silent WebSocket client is asked for a sign of life.</summary>
+    /// <summary>Gets or sets the interval at which the server pings an idle WebSocket client.</summary>
+    /// <value>The default is 5 seconds.</value>
     public TimeSpan PingInterval { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long a WebSocket client may take for its first frame, to answer a ping, or to take a message, before its
-    /// connection is closed.
+    /// Gets or sets how long a WebSocket client can take to send its first frame, respond to a ping or read a message
+    /// before the server closes the connection.
     /// </summary>
+    /// <value>The default is 10 seconds.</value>
     public TimeSpan PingTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Most event streams of HTTP clients at a time, of the whole silo.</summary>
+    /// <summary>Gets or sets the maximum number of concurrent HTTP event streams on the server.</summary>
+    /// <value>The default is 10,000.</value>
     public int StreamsMax { get; set; } = 10_000;
 
-    /// <summary>How long an event stream is silent at most, so that both ends see that the other is there.</summary>
+    /// <summary>
+    /// Gets or sets the maximum time between two writes to an event stream, which lets both ends detect a broken
+    /// connection.
+    /// </summary>
+    /// <value>The default is 10 seconds.</value>
     public TimeSpan StreamSilenceMax { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long the client of an event stream may take nothing before its stream is cut off.</summary>
+    /// <summary>
+    /// Gets or sets how long the client of an event stream can stop reading before the server closes the stream.
+    /// </summary>
+    /// <value>The default is 10 seconds.</value>
     public TimeSpan StreamWriteTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Largest body of any HTTP request.</summary>
+    /// <summary>The maximum size of any HTTP request body, in bytes.</summary>
     internal static int BodyBytesMax => Limits.RequestBytesMax;
 }

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>What the clients' interfaces need of the application that they are part of.</summary>
+/// <summary>Resolves the services that the client interfaces need from the hosting application.</summary>
 internal static class InterfaceServices
 {
     public static HttpInterfaceOptions OptionsOf(IApplicationBuilder app) =>
@@ -14,7 +14,7 @@ internal static class InterfaceServices
 
     public static TimeProvider TimeOf(HttpContext context) => TimeOf(context.RequestServices);
 
-    /// <summary>Cancelled when the application begins to stop.</summary>
+    /// <summary>Returns a token that is canceled when the application begins to stop.</summary>
     public static CancellationToken StoppingOf(IApplicationBuilder app) =>
         app.ApplicationServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
 
@@ -32,7 +32,7 @@ internal static class InterfaceServices
     public static LastingRequests LastingRequestsOf(HttpContext context) =>
         context.RequestServices.GetRequiredService<LastingRequests>();
 
-    /// <summary>Who has sent a request, as the silo or the application that it is a part of has found out.</summary>
+    /// <summary>Returns the caller of a request, as authenticated by the silo or the hosting application.</summary>
     public static Caller CallerOf(HttpContext context) => context.Features.Get<Caller>() ?? Caller.Of(context);
 
     private static TimeProvider TimeOf(IServiceProvider services) => services.GetService<TimeProvider>() ?? TimeProvider.System;

@@ -1,5 +1,11 @@
 namespace Coordinator.Silo.Http;
 
-/// <summary>Whose JSON Web Tokens a silo believes, and who somebody is by them.</summary>
-/// <param name="KeysFile">The issuer's keys (JWKS); null: they are fetched from the issuer.</param>
+/// <summary>Specifies which JSON Web Tokens a server accepts and how their claims map to an identity.</summary>
+/// <param name="Issuer">The required issuer of the tokens.</param>
+/// <param name="Audience">The required audience of the tokens.</param>
+/// <param name="KeysFile">
+/// The path of a JWKS file with the issuer's signing keys, or <see langword="null"/> to fetch the keys from the issuer.
+/// </param>
+/// <param name="IdentityClaim">The claim that contains the caller's name.</param>
+/// <param name="GroupsClaim">The claim that contains the caller's groups.</param>
 public sealed record JwtOptions(string Issuer, string Audience, string? KeysFile, string IdentityClaim = "sub", string GroupsClaim = "groups");

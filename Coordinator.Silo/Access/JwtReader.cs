@@ -8,18 +8,23 @@ using Microsoft.IdentityModel.Tokens;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// Finds out who somebody is by the token of an identity provider. Invariant: only one that is signed by the issuer, for this audience,
-/// and neither too early nor too late counts.
+/// Authenticates callers by the JSON Web Tokens of an identity provider. A token is accepted only if it is signed by
+/// the issuer, names the configured audience and is within its validity period.
 /// </summary>
 internal sealed class JwtReader
 {
-    /// <summary>By how much the clocks of the provider and of this silo may differ.</summary>
+    /// <summary>The tolerated difference between the clocks of the provider and this silo.</summary>
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(1);
 
-    /// <summary>How long callers wait for the provider's keys, all of them together.</summary>
+    /// <summary>
+    /// How long callers wait for the provider's keys. All callers that wait for the same fetch share this timeout.
+    /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
-    /// <summary>A slow provider's answer is of use to those who ask later.</summary>
+    /// <summary>
+    /// The timeout of the fetch itself. It is longer than the callers wait, because a slow response still serves later
+    /// callers.
+    /// </summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(15);
 
     private readonly Lock _lock = new();
@@ -42,16 +47,17 @@ internal sealed class JwtReader
             new HttpDocumentRetriever(new HttpClient { Timeout = AnswerMax }) { RequireHttps = !issuer.IsLoopback });
     }
 
-    /// <summary>Three parts; no other token has them.</summary>
+    /// <summary>Returns whether the token has the three parts of a JWT. No other kind of token has them.</summary>
     public static bool IsJwt(string token) => token.AsSpan().Count('.') == 2;
 
-    /// <returns>The caller, or why there is none.</returns>
+    /// <summary>Validates a token.</summary>
+    /// <returns>The caller, or an error code and message.</returns>
     public async Task<(Caller? Caller, ErrorCode Error, string Message)> ReadAsync(string token, string address, CancellationToken abandoned)
     {
         ICollection<SecurityKey> keys;
         try
         {
-            // Each time: a provider changes its keys now and then.
+            // Get the keys for every request, because providers rotate them.
             keys = _issuer is not null
                 ? (await AskAsync(_issuer, abandoned)).SigningKeys
                 : new JsonWebKeySet(await File.ReadAllTextAsync(_options.KeysFile!, abandoned)).GetSigningKeys();
@@ -59,22 +65,22 @@ internal sealed class JwtReader
         catch (Exception e) when (e is InvalidOperationException or IOException or UnauthorizedAccessException or ArgumentException or TimeoutException)
         {
             string source = _options.KeysFile ?? _options.Issuer;
-            return (null, ErrorCode.NoQuorum, $"Whether the token is good can't be found out now: the identity provider's keys can't be read from {source}.");
+            return (null, ErrorCode.NoQuorum, $"The token cannot be verified right now because the identity provider's keys cannot be read from {source}.");
         }
 
         TokenValidationResult read = await _handler.ValidateTokenAsync(token, Expectations(keys));
         if (!read.IsValid)
         {
-            // Keys that the provider has only just begun to use are looked for, at most every five minutes.
+            // The provider may have rotated its keys. The library refreshes them at most every five minutes.
             if (read.Exception is SecurityTokenSignatureKeyNotFoundException)
                 _issuer?.RequestRefresh();
-            return Refuse($"The token of the identity provider is not good: {WhyNot(read.Exception)}");
+            return Refuse($"The identity provider's token is invalid: {WhyNot(read.Exception)}");
         }
 
         var jwt = (JsonWebToken)read.SecurityToken;
         string name = jwt.TryGetClaim(_options.IdentityClaim, out System.Security.Claims.Claim? claim) ? claim.Value : "";
         if (!Caller.IsUsable(name))
-            return Refuse($"The token of the identity provider has no usable claim \"{_options.IdentityClaim}\", which says who it is for.");
+            return Refuse($"The identity provider's token has no valid \"{_options.IdentityClaim}\" claim to identify the caller.");
         Identity identity = new()
         {
             Name = name,
@@ -86,8 +92,8 @@ internal sealed class JwtReader
     }
 
     /// <summary>
-    /// One question for all who wait: a provider may take requests and answer nothing, and the library would let the callers ask it one after
-    /// the other.
+    /// Fetches the provider's configuration once for all waiting callers. If a provider accepts requests but never
+    /// responds, the library would make the callers time out one after another.
     /// </summary>
     private async Task<OpenIdConnectConfiguration> AskAsync(ConfigurationManager<OpenIdConnectConfiguration> issuer, CancellationToken abandoned)
     {
@@ -123,8 +129,8 @@ internal sealed class JwtReader
         SecurityTokenExpiredException => "it has expired.",
         SecurityTokenNotYetValidException => "it is not valid yet.",
         SecurityTokenInvalidAudienceException => "it was issued for another audience.",
-        SecurityTokenInvalidIssuerException => "another one has issued it.",
-        SecurityTokenNoExpirationException => "it has no end.",
-        _ => "it is not signed by the issuer, or damaged.",
+        SecurityTokenInvalidIssuerException => "it was issued by another issuer.",
+        SecurityTokenNoExpirationException => "it has no expiration time.",
+        _ => "it is malformed or not signed by the issuer.",
     };
 }

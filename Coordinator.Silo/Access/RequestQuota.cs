@@ -4,10 +4,10 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>
-/// How much one caller may ask of a silo, so that there is time for the others. Invariant: nobody loses what it holds by its quota:
-/// what keeps a session or a lease, or gives something back, is not counted.
-/// </summary>
+/// <summary>Limits the request rate of each caller on a silo.</summary>
+/// <remarks>
+/// The quota never causes a caller to lose a grant, because keep-alives, lease renewals and releases are not counted.
+/// </remarks>
 internal sealed class RequestQuota : IDisposable
 {
     private const int FillsPerSecond = 10;
@@ -15,7 +15,8 @@ internal sealed class RequestQuota : IDisposable
     private readonly int _perSecond;
     private readonly PartitionedRateLimiter<Caller>? _limiter;
 
-    /// <param name="perSecond">0: there is no quota.</param>
+    /// <summary>Creates the quota.</summary>
+    /// <param name="perSecond">The requests allowed per second, or 0 for no limit.</param>
     public RequestQuota(int perSecond)
     {
         _perSecond = perSecond;
@@ -23,7 +24,8 @@ internal sealed class RequestQuota : IDisposable
             _limiter = PartitionedRateLimiter.Create<Caller, string>(caller => RateLimitPartition.GetTokenBucketLimiter(KeyOf(caller), _ => BucketOf(perSecond)));
     }
 
-    /// <returns>Null: go on.</returns>
+    /// <summary>Charges one request to the caller's quota.</summary>
+    /// <returns>Null if the request is allowed, otherwise the error.</returns>
     public (ErrorCode Code, string Message)? Take(Caller caller, Command.OperationOneofCase operation) => IsReturn(operation) ? null : Take(caller);
 
     /// <inheritdoc cref="Take(Caller, Command.OperationOneofCase)"/>
@@ -35,23 +37,29 @@ internal sealed class RequestQuota : IDisposable
         if (lease.IsAcquired)
             return null;
         RequestMetrics.RefusedByQuota("requests");
-        return (ErrorCode.Overloaded, $"{NameOf(caller)} has used up its quota of {_perSecond} requests a second here; try again.");
+        return (ErrorCode.Overloaded, $"{NameOf(caller)} has exceeded its quota of {_perSecond} requests per second on this server. Try again later.");
     }
 
     public void Dispose() => _limiter?.Dispose();
 
-    /// <summary>Whether it gives something back, ends a wait, or renews a lease.</summary>
+    /// <summary>Returns whether the operation releases something, cancels a wait or renews a lease.</summary>
     public static bool IsReturn(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.RenewLease or Command.OperationOneofCase.ReleaseLease or Command.OperationOneofCase.ReleaseLock
             or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
             or Command.OperationOneofCase.HandOver;
 
-    /// <summary>Nobody can call himself so that he uses up the quota of an address.</summary>
+    /// <summary>
+    /// Returns the caller's partition key. Names have a prefix, so that a caller named like an address cannot use up
+    /// that address's quota.
+    /// </summary>
     private static string KeyOf(Caller caller) => caller.Identity.Name.Length > 0 ? $"={caller.Identity.Name}" : caller.Address;
 
     private static string NameOf(Caller caller) => caller.Identity.Name.Length > 0 ? caller.Identity.Name : $"The address {caller.Address}";
 
-    /// <summary>Filled in small steps: whoever asks too much waits for a tenth of a second, not for a whole one.</summary>
+    /// <summary>
+    /// Creates a token bucket that refills in small steps, so that a throttled caller waits a tenth of a second instead
+    /// of a full second.
+    /// </summary>
     public static TokenBucketRateLimiterOptions BucketOf(int perSecond)
     {
         int tokens = Math.Max(1, perSecond / FillsPerSecond);

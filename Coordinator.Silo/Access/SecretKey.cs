@@ -4,10 +4,11 @@ using System.Text;
 
 namespace Coordinator.Silo.Access;
 
-/// <summary>
-/// Encrypts and decrypts values with one key (AES-256-GCM). Invariants: a value can be read under its own name only; and one request
-/// gives the same bytes each time, as a repeat is known by them.
-/// </summary>
+/// <summary>Encrypts and decrypts values with one key (AES-256-GCM).</summary>
+/// <remarks>
+/// A value can be decrypted only under the name that it was encrypted for. The same request always produces the same
+/// ciphertext, because retries are recognized by their bytes.
+/// </remarks>
 internal sealed class SecretKey
 {
     public const int BytesMin = 32;
@@ -32,15 +33,15 @@ internal sealed class SecretKey
         Id = BinaryPrimitives.ReadUInt32LittleEndian(Derive(secret, "id", sizeof(uint)));
     }
 
-    /// <summary>Says which key a value was encrypted with, and nothing else about it.</summary>
+    /// <summary>Identifies the key that encrypted a value without revealing the key.</summary>
     public uint Id { get; }
 
-    /// <summary>Of the one that encrypts; 0: there is none.</summary>
+    /// <summary>Returns the id of the key that is used for encryption, or 0 if there are no keys.</summary>
     public static uint IdOfFirst(IReadOnlyList<ReadOnlyMemory<byte>> secrets) => secrets.Count == 0 ? 0 : new SecretKey(secrets[0].Span).Id;
 
     public static IReadOnlyList<uint> IdsOf(IReadOnlyList<ReadOnlyMemory<byte>> secrets) => [.. secrets.Select(secret => new SecretKey(secret.Span).Id)];
 
-    /// <summary>What an encrypted value begins with. It is no text in any encoding that people save files in.</summary>
+    /// <summary>The prefix of every encrypted value. It is not valid text in any common file encoding.</summary>
     private static ReadOnlySpan<byte> Mark => [0xC1, 0x00, 0xFF, 0x01];
 
     public static bool IsEncrypted(ReadOnlySpan<byte> value) => value.Length >= Overhead && value.StartsWith(Mark);
@@ -54,7 +55,7 @@ internal sealed class SecretKey
         Mark.CopyTo(encrypted);
         BinaryPrimitives.WriteUInt32LittleEndian(encrypted.AsSpan(Mark.Length), Id);
         Span<byte> nonce = encrypted.AsSpan(Mark.Length + sizeof(uint), NonceBytes);
-        // Of all that goes into it: the same one for the same value alone.
+        // Derive the nonce from all inputs, so that it repeats only for the same value in the same request.
         using (var hash = IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _nonces))
         {
             Span<byte> numbers = stackalloc byte[3 * sizeof(long)];
@@ -71,7 +72,8 @@ internal sealed class SecretKey
         return encrypted;
     }
 
-    /// <returns>Null: it was altered, or encrypted for another name.</returns>
+    /// <summary>Decrypts a value.</summary>
+    /// <returns>The plaintext, or null if the value was altered or was encrypted for another name.</returns>
     public byte[]? Decrypt(string name, ReadOnlySpan<byte> encrypted)
     {
         byte[] value = new byte[encrypted.Length - Overhead];

@@ -7,12 +7,17 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// Encrypts the values of secret keys before they are proposed, and decrypts them for those who may read them. Invariant: the log, the
-/// databases, snapshots and other silos' connections never have such a value as it is, once any silo has a key; and nobody is given an
-/// encrypted value for the value.
+/// Encrypts the values of secret keys before they are proposed, and decrypts them for authorized readers.
 /// </summary>
-/// <param name="keys">The first one encrypts, all decrypt. None: values are kept as they are, unless another silo encrypts.</param>
-/// <param name="prefixes">Keys that begin with one of them are secret.</param>
+/// <remarks>
+/// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
+/// links between silos. A caller never receives ciphertext in place of a value.
+/// </remarks>
+/// <param name="keys">
+/// The encryption keys. The first encrypts, and all decrypt. Without keys, values are stored as plaintext unless
+/// another silo encrypts.
+/// </param>
+/// <param name="prefixes">The prefixes of secret configuration keys.</param>
 /// <param name="others">The keys that other silos encrypt with.</param>
 internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloSecretKey>> others)
 {
@@ -20,7 +25,7 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
 
     public static SecretValues Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {
-        // The options may get others while the silo runs.
+        // The keys in the options can change while the silo runs.
         KeysOf known = new(options.SecretKeys);
         return new(
             () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,
@@ -29,10 +34,16 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
 
     public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
 
-    /// <summary>Without a key here, those that another silo has encrypted.</summary>
+    /// <summary>
+    /// Returns whether the entry is secret. If this silo has no key, an entry is secret if another silo has encrypted
+    /// it.
+    /// </summary>
     public bool IsSecret(ConfigEntry entry) => Keys.Count > 0 ? IsSecret(entry.Key) : IsEncrypted(entry);
 
-    /// <summary>Another command than the one given, which may be sent again.</summary>
+    /// <summary>
+    /// Returns the command with its secret values encrypted. The original is not modified, because it may be sent
+    /// again.
+    /// </summary>
     public Command Protect(Command command)
     {
         if (Keys.Count == 0 || command.OperationCase is not (Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.Transaction)
@@ -50,15 +61,18 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         return protectedOne;
     }
 
-    /// <summary>Encrypted values can't be compared: the same one has other bytes each time.</summary>
+    /// <summary>
+    /// Validates a command that involves secret values. Encrypted values cannot be compared, because each write
+    /// produces different ciphertext.
+    /// </summary>
     public (ErrorCode Code, string Message)? Check(Command command)
     {
         if (command.Transaction?.Compares.FirstOrDefault(compare => compare.TargetCase == Compare.TargetOneofCase.Value && IsSecret(compare.Key)) is { } compared)
-            return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and can't be compared: compare its version.");
+            return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
         if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
             return CheckWithoutKey(bare);
         if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
-            return (ErrorCode.ValueTooLarge, $"The value has {put.Value.Length} bytes; of a secret one at most {Limits.ValueBytesMax - SecretKey.Overhead} are kept.");
+            return (ErrorCode.ValueTooLarge, $"The value is {put.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - SecretKey.Overhead} bytes.");
         return null;
     }
 
@@ -68,11 +82,14 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
             return answer;
         CommandAnswer revealed = answer.Clone();
         return RevealAll(revealed.Result.Operations.Select(operation => operation.Entry)) is { } unreadable
-            ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"It was done, but {unreadable.Message}" }
+            ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"The command was applied, but {unreadable.Message}" }
             : revealed;
     }
 
-    /// <param name="showsSecrets">False: nobody will be shown the values of secret keys, and they stay as they are.</param>
+    /// <summary>Decrypts the values in a query response.</summary>
+    /// <param name="showsSecrets">
+    /// False to leave the values of secret keys encrypted because no caller will see them.
+    /// </param>
     public QueryAnswer Reveal(QueryAnswer answer, bool showsSecrets = true)
     {
         bool IsShown(ConfigEntry entry) => showsSecrets || !IsSecret(entry);
@@ -104,24 +121,28 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     private static IEnumerable<PutConfig> PutsOf(RepeatedField<ConfigOperation> operations) =>
         operations.Where(operation => operation.OperationCase == ConfigOperation.OperationOneofCase.Put).Select(operation => operation.Put);
 
-    // What looks encrypted and isn't would be taken for a damaged secret when it is read.
+    // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
     private bool MustEncrypt(PutConfig put) => IsBelowPrefix(put.Key) || SecretKey.IsEncrypted(put.Value.Span);
 
-    // A release may have secret values among others. Without a key none is kept from anybody.
+    // A rollout can contain secret values, so it counts as secret whenever any silo has a key.
     private bool IsBelowPrefix(string key) =>
         prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
 
-    /// <summary>The .NET client goes on to another silo.</summary>
+    /// <summary>
+    /// Validates a write of a secret value on a silo that has no key. StorageUnavailable makes the .NET client try
+    /// another silo.
+    /// </summary>
     private (ErrorCode Code, string Message)? CheckWithoutKey(PutConfig put) => others() is [var other, ..]
         ? (ErrorCode.StorageUnavailable,
-            $"This silo has no key for secret values, and would keep that of {put.Key} as it is: give it the key file that silo {other.Silo} has.")
+            $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. Configure it with the key file of server {other.Silo}.")
         : SecretKey.IsEncrypted(put.Value.Span)
-            ? (ErrorCode.InvalidRequest, $"The value of {put.Key} begins as encrypted ones do: nobody could tell it from them.")
+            ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
             : null;
 
     private static bool IsEncrypted(ConfigEntry? entry) => entry is not null && SecretKey.IsEncrypted(entry.Value.Span);
 
-    /// <returns>Null, or which value can't be read and why.</returns>
+    /// <summary>Decrypts the entries in place.</summary>
+    /// <returns>Null on success, otherwise an error that names the unreadable value.</returns>
     private (ErrorCode Code, string Message)? RevealAll(IEnumerable<ConfigEntry?> entries)
     {
         if (entries.FirstOrDefault(entry => !TryReveal(entry)) is not { } unreadable)
@@ -129,7 +150,7 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         uint id = SecretKey.IdOf(unreadable.Value.Span);
         bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
         return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,
-            $"the secret value of {unreadable.Key} can't be decrypted: this silo lacks the key that it was encrypted with, or the value was altered.");
+            $"the secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered.");
     }
 
     private bool TryReveal(ConfigEntry? entry)

@@ -3,14 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// An address that sends tokens which may be wrong: a few a second are looked up at once, all others one after the other, since somebody
-/// else's good one may be among them. Thread-safe.
+/// Throttles token lookups from one address. A few per second run immediately. The rest run sequentially instead of
+/// being rejected, because another caller at the address may have a valid token. This type is thread-safe.
 /// </summary>
 internal sealed class TokenSender(TimeProvider time)
 {
     public const int PerSecondMax = 20;
 
-    /// <summary>Most that are looked up one after the other; more are refused.</summary>
+    /// <summary>The maximum number of queued lookups. Further lookups are rejected.</summary>
     public const int LineMax = 100;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -21,8 +21,10 @@ internal sealed class TokenSender(TimeProvider time)
     private int _inLine;
     private Task _last = Task.CompletedTask;
 
-    /// <summary>Counts one before it is looked up: many may come before the first is known to be wrong.</summary>
-    /// <returns>False: there have been too many in this second.</returns>
+    /// <summary>
+    /// Counts a token before its lookup, because many can arrive before the first is known to be invalid.
+    /// </summary>
+    /// <returns>False if the limit for the current second has been reached.</returns>
     public bool TryCount()
     {
         lock (_lock)
@@ -36,14 +38,14 @@ internal sealed class TokenSender(TimeProvider time)
         }
     }
 
-    /// <summary>The one that was counted is good.</summary>
+    /// <summary>Undoes the count for a token that turned out to be valid.</summary>
     public void TakeBack()
     {
         lock (_lock)
             _count = Math.Max(_count - 1, 0);
     }
 
-    /// <summary>Asks when all that came before have their answers.</summary>
+    /// <summary>Runs the lookup after all previously queued lookups have completed.</summary>
     public async Task<QueryAnswer> AskInTurnAsync(Func<Task<QueryAnswer>> ask)
     {
         TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -5,13 +5,16 @@ using Coordinator.Grains;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// How many watches each identity has open at this silo, over all of its connections, and whether it may have another one. Invariants:
-/// what was entered is left once; a session's own watch, by which its client learns of a loss or of its jobs, is not counted, nor is that for
-/// releases, which each application has beside that for its settings. Thread-safe.
+/// Counts each identity's open watches across all of its connections to this silo, and enforces the watch quota.
 /// </summary>
+/// <remarks>
+/// Each successful entry must be matched by exactly one call to <see cref="Leave"/>. The watches that a client needs
+/// for its session and jobs are not counted. Neither is the rollout watch, which every application opens alongside its
+/// settings watch. This type is thread-safe.
+/// </remarks>
 internal sealed class WatchQuota(TimeProvider? time = null)
 {
-    /// <summary>So long after a policy was put the one before may still be kept to.</summary>
+    /// <summary>How long a limit is cached. The previous limit can apply for this long after a policy change.</summary>
     public static readonly TimeSpan KnownFor = TimeSpan.FromSeconds(3);
 
     private const int KnownMax = 10_000;
@@ -20,13 +23,18 @@ internal sealed class WatchQuota(TimeProvider? time = null)
     private readonly ConcurrentDictionary<string, (long? Limit, long At)> _limits = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, int> _open = new(StringComparer.Ordinal);
 
-    /// <summary>Of those who have not said who they are together, if the name is empty.</summary>
+    /// <summary>
+    /// Returns the identity's number of open watches. An empty name stands for all anonymous callers together.
+    /// </summary>
     public int OpenOf(string identity) => _open.GetValueOrDefault(identity);
 
     public static bool IsCounted(Watch watch) => watch.WatchCase is not (Watch.WatchOneofCase.Session or Watch.WatchOneofCase.Jobs)
         && !(watch.Config is { } config && ReleaseNames.IsRelease(config.Key));
 
-    /// <returns>Null: it is open now, and <see cref="Leave"/> has to be called once; otherwise the quota that is used up.</returns>
+    /// <summary>Counts a new watch against the caller's quota.</summary>
+    /// <returns>
+    /// The exceeded quota, or null if the watch is allowed. In that case, call <see cref="Leave"/> exactly once.
+    /// </returns>
     public async Task<ExceededQuota?> EnterAsync(GroupGateway group, Identity who, CancellationToken abandoned)
     {
         long? limit = who.Operator ? null : await FindLimitAsync(group, who, abandoned);
@@ -42,7 +50,10 @@ internal sealed class WatchQuota(TimeProvider? time = null)
             _open.TryRemove(KeyValuePair.Create(who.Name, 0));
     }
 
-    /// <summary>From a replica here, without a quorum. Where the group can't say, what it has said last counts, or nothing.</summary>
+    /// <summary>
+    /// Reads the limit from a local replica, without a quorum. If the read fails, the last known limit applies, or no
+    /// limit if none is known.
+    /// </summary>
     private async Task<long?> FindLimitAsync(GroupGateway group, Identity who, CancellationToken abandoned)
     {
         string key = $"{who.Name}\n{string.Join('\n', who.Groups)}";

@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace Coordinator.Silo.Access;
 
 /// <summary>
-/// Bounds what tokens that nobody has cost the group, by the address that sends them: to be sure of one takes a quorum, and anybody can
-/// make them up. Thread-safe.
+/// Limits, per source address, the load that invalid tokens put on the group. Any caller can invent tokens, and proving
+/// one invalid requires a quorum read. This type is thread-safe.
 /// </summary>
 internal sealed class WrongTokens(TimeProvider time)
 {

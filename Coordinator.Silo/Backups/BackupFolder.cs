@@ -4,27 +4,35 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Backups;
 
-/// <summary>
-/// The folder of all backups, each a folder that is named by the time of its making. Invariants: one of such a name is whole, since it
-/// gets the name last and loses it first; and nothing else in the folder is touched, nor are backups of other clusters.
-/// </summary>
+/// <summary>The folder that holds all backups, each in a subfolder that is named after its creation time.</summary>
+/// <remarks>
+/// A subfolder with such a name is always complete, because it is renamed last on creation and first on deletion. Other
+/// files and backups of other clusters are never touched.
+/// </remarks>
 internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProvider time, ILogger logger)
 {
     private const string NameFormat = "yyyy-MM-dd'T'HH-mm-ss'Z'";
     private const string Partial = ".partial";
 
-    /// <summary>Each backup has it.</summary>
+    /// <summary>A file that every backup contains.</summary>
     private const string FirstFile = "group-0.snapshot";
 
-    /// <summary>Older ones are what a silo that died has left. No backup takes longer.</summary>
+    /// <summary>
+    /// No backup takes longer than this. An older partial backup was left behind by a silo that crashed.
+    /// </summary>
     private static readonly TimeSpan PartialMax = TimeSpan.FromDays(1);
 
     public string PathOf(DateTimeOffset madeAt) => Path.Combine(options.Folder, madeAt.UtcDateTime.ToString(NameFormat, CultureInfo.InvariantCulture));
 
-    /// <summary>When this cluster's newest was made; null: there is none, or the folder is not there yet.</summary>
+    /// <summary>
+    /// Returns the creation time of this cluster's newest backup, or null if there is none or the folder does not
+    /// exist.
+    /// </summary>
     public DateTimeOffset? Latest() => Backups().Select(backup => (DateTimeOffset?)backup.MadeAt).FirstOrDefault();
 
-    /// <summary>Deletes all but the newest. To be called when another one was made and verified, and not before.</summary>
+    /// <summary>
+    /// Deletes backups beyond the retention count. Call this only after a new backup has been created and verified.
+    /// </summary>
     public void DeleteOld()
     {
         foreach (string path in Directory.EnumerateDirectories(options.Folder, "*" + Partial))
@@ -37,7 +45,8 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     }
 
     /// <summary>
-    /// The newest first. One from the future was made while a clock was wrong, and is older than all that can be trusted.
+    /// Lists this cluster's backups, newest first. Backups dated in the future were created with a wrong clock and sort
+    /// last.
     /// </summary>
     private IEnumerable<(string Path, DateTimeOffset MadeAt)> Backups()
     {
@@ -51,7 +60,10 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
             .Where(backup => IsOwn(backup.Path));
     }
 
-    /// <summary>No where it can't be told: then it stays.</summary>
+    /// <summary>
+    /// Returns whether the backup belongs to this cluster. An unreadable backup counts as foreign and is therefore
+    /// kept.
+    /// </summary>
     private bool IsOwn(string backup)
     {
         try

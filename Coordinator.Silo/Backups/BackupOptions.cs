@@ -1,8 +1,8 @@
 namespace Coordinator.Silo.Backups;
 
-/// <summary>Backups that are made by themselves.</summary>
-/// <param name="Folder">Absolute. Each backup is a folder in it.</param>
-/// <param name="Keep">So many stay, the newest; at least 1.</param>
+/// <summary>Options for automatic backups.</summary>
+/// <param name="Folder">The absolute path of the folder that holds one subfolder per backup.</param>
+/// <param name="Keep">The number of most recent backups to keep, at least 1.</param>
 internal sealed record BackupOptions(string Folder, TimeSpan Every, int Keep)
 {
     public static readonly TimeSpan DefaultEvery = TimeSpan.FromDays(1);

@@ -8,13 +8,11 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Backups;
 
-/// <summary>
-/// Makes a backup of all groups whenever the newest is old enough. Invariants: of all silos the one that leads the first group does
-/// it; and an old backup goes only when a new one is whole, verified and on the disk.
-/// </summary>
+/// <summary>Backs up all groups whenever the newest backup is older than the backup interval.</summary>
 /// <remarks>
-/// What is due is read from the folder, not remembered: so it is made once where the silos share it, and after a restart or a
-/// change of leader neither twice nor late.
+/// Only the silo that leads the first group creates backups. An old backup is deleted only after a new one is complete,
+/// verified and on disk. The due time is derived from the folder's contents. Silos that share the folder therefore
+/// create each backup once, and a restart or leader change neither repeats nor delays it.
 /// </remarks>
 internal sealed class BackupSchedule : IAsyncDisposable
 {
@@ -34,8 +32,9 @@ internal sealed class BackupSchedule : IAsyncDisposable
     private readonly Task _running;
     private long _latestTicks;
 
-    /// <param name="cluster">Whose groups they are.</param>
-    /// <param name="isMaker">Whether this silo is the one that makes them now.</param>
+    /// <summary>Starts the schedule.</summary>
+    /// <param name="cluster">The id of the cluster that the groups belong to.</param>
+    /// <param name="isMaker">Returns whether this silo is currently responsible for backups.</param>
     public BackupSchedule(
         BackupOptions options, Guid cluster, IReadOnlyList<GroupGateway> groups, Func<bool> isMaker, ILogger logger, TimeProvider time)
     {
@@ -51,7 +50,9 @@ internal sealed class BackupSchedule : IAsyncDisposable
 
     public TimeSpan Every => _options.Every;
 
-    /// <summary>Of the newest backup in the folder; if there is none, since this silo looks for one.</summary>
+    /// <summary>
+    /// The age of the newest backup in the folder, or the time since the schedule started if there is no backup.
+    /// </summary>
     public TimeSpan Age
     {
         get
@@ -62,15 +63,15 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
     }
 
-    /// <summary>Why the last try has failed; null: it has not.</summary>
+    /// <summary>The error of the last attempt, or null if it did not fail.</summary>
     public string? Failure { get; private set; }
 
-    /// <summary>Two were due here, and none was made.</summary>
+    /// <summary>Whether this silo is responsible for backups and two intervals have passed without one.</summary>
     public bool IsOverdue => Age > Every * 2 && _isMaker();
 
     /// <summary>
-    /// Gives up one that is under way, without a trace. A large file that is just being verified is not waited for: a later backup
-    /// removes what is left of it.
+    /// Cancels a running backup and removes its files. Does not wait for the verification of a large file. A later
+    /// backup removes any leftovers.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -91,7 +92,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
                     await MakeIfDueAsync();
                     Failure = null;
                 }
-                // Whatever it was: a schedule that has ended would be noticed when a backup is needed.
+                // Catch every exception. If the schedule stopped, operators would only notice when they need a backup.
                 catch (Exception e) when (!_stopping.IsCancellationRequested)
                 {
                     pause = RetryDelay;
@@ -103,7 +104,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
-            // Whatever it was in the middle of: the next silo that leads sees in the folder what is due.
+            // An interrupted backup is harmless. The next leader determines from the folder whether a backup is due.
         }
     }
 
@@ -112,7 +113,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         DateTimeOffset now = _time.GetUtcNow();
         DateTimeOffset? latest = _folder.Latest();
         Interlocked.Exchange(ref _latestTicks, latest?.UtcTicks ?? 0);
-        // One that is far in the future was made while a clock was wrong.
+        // A backup dated far in the future was created with a wrong clock and must not postpone the next one.
         if ((latest is { } madeAt && (now - madeAt).Duration() < _options.Every) || !_isMaker())
             return;
         TraversableFolder.Create(_options.Folder);
@@ -129,7 +130,8 @@ internal sealed class BackupSchedule : IAsyncDisposable
         _folder.DeleteOld();
     }
 
-    /// <exception cref="StartupException">The group's state cannot be had now.</exception>
+    /// <summary>Writes a snapshot of the group to the stream.</summary>
+    /// <exception cref="StartupException">The group's state is not available.</exception>
     private async Task SaveAsync(int group, Stream to)
     {
         while (true)
@@ -152,7 +154,9 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
     }
 
-    /// <summary>In a cluster of many silos not each has a peer of every group.</summary>
+    /// <summary>
+    /// Downloads the snapshot from another silo. In a large cluster, not every silo hosts a peer of every group.
+    /// </summary>
     private async Task FetchAsync(int group, Stream to, SavedGroup refused)
     {
         GroupStatus status = _groups[group].GetStatus();

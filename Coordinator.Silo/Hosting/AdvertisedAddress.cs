@@ -6,12 +6,16 @@ using Coordinator.Installation;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The address at which other silos reach this one when the options name none: the one that its clients use.
+/// Determines the address at which other silos reach this silo if the options specify none. The default is the client
+/// address.
 /// </summary>
 internal static class AdvertisedAddress
 {
-    /// <param name="listening">Where the silo serves its clients; any address: the machine's first one in a network.</param>
-    /// <exception cref="StartupException">This process may not look at the machine's networks.</exception>
+    /// <summary>Returns the address to advertise.</summary>
+    /// <param name="listening">
+    /// The address on which the silo serves clients. A wildcard selects the machine's first network address.
+    /// </param>
+    /// <exception cref="StartupException">The process cannot enumerate the network interfaces.</exception>
     public static IPAddress Of(IPAddress listening)
     {
         try
@@ -22,7 +26,7 @@ internal static class AdvertisedAddress
         {
             throw new StartupException(
                 ExitCode.BadOptions,
-                $"The address at which other silos reach this one can't be found: {e.Message}. Name it with Coordinator:Orleans:Endpoint.",
+                $"Cannot determine the address at which other servers reach this server: {e.Message}. Set Coordinator:Orleans:Endpoint.",
                 e);
         }
     }
@@ -34,7 +38,10 @@ internal static class AdvertisedAddress
             .Select(one => one.Address),
         hasV6);
 
-    /// <summary>The first of IPv4, or where there is none, as in some clusters of containers, the first of IPv6 that is good beyond its own wire.</summary>
+    /// <summary>
+    /// Chooses the first IPv4 address. If there is none, as in some container clusters, chooses the first IPv6 address
+    /// that is not link-local.
+    /// </summary>
     internal static IPAddress? Choose(IEnumerable<IPAddress> addresses, bool hasV6) => addresses
         .Where(address => !IPAddress.IsLoopback(address) && (address.AddressFamily == AddressFamily.InterNetwork || (hasV6 && !address.IsIPv6LinkLocal)))
         .OrderBy(address => address.AddressFamily == AddressFamily.InterNetwork ? 0 : 1)

@@ -3,13 +3,14 @@ using Coordinator.Client.Settings;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Builds the command line that runs another silo beside this one: the same program with --join, and the options that
-/// both need.
+/// Builds the command line that starts another silo on this machine: the same executable with --join and the shared
+/// options.
 /// </summary>
 internal static class JoinCommand
 {
     /// <summary>
-    /// Not passed on: options of one silo alone, those of a first start, and those that may hold a password.
+    /// The options that are not passed on, because they are specific to one silo, apply only to the first start or may
+    /// contain a password.
     /// </summary>
     private static readonly string[] Own =
     [
@@ -19,7 +20,9 @@ internal static class JoinCommand
         "--Coordinator:Cluster:", "--Coordinator:Certificate:Password", "--Coordinator:OperatorToken", "--ConnectionStrings:",
     ];
 
-    /// <summary>Relative to this silo's directory, and the next one may be started in another.</summary>
+    /// <summary>
+    /// The options whose paths are made absolute, because the next silo may start in another working directory.
+    /// </summary>
     private static readonly string[] Paths =
     [
         "--config", "--postgres", "--certificate", "--Coordinator:Postgres:BinFolder", "--Coordinator:Certificate:File",
@@ -31,8 +34,9 @@ internal static class JoinCommand
     public static string For(string folder) => For(
         Environment.ProcessPath!, Environment.GetCommandLineArgs(), folder);
 
-    /// <param name="program">What runs: this program, or dotnet.</param>
-    /// <param name="words">The program's file, and what followed it.</param>
+    /// <summary>Builds the command line from the given arguments.</summary>
+    /// <param name="program">The running executable, which is this program or dotnet.</param>
+    /// <param name="words">The program's file name followed by its arguments.</param>
     internal static string For(string program, IReadOnlyList<string> words, string folder)
     {
         List<string> command = [program];
@@ -52,7 +56,7 @@ internal static class JoinCommand
             command.AddRange(value is null ? [name] : hasValueApart ? [name, value] : [$"{name}={value}"]);
         }
         string line = string.Join(' ', command.Select(Quoted));
-        // To PowerShell it would be a text otherwise, and no program.
+        // Without the call operator, PowerShell treats a quoted path as a string instead of a command.
         return line.StartsWith('"') ? $"& {line}" : line;
     }
 

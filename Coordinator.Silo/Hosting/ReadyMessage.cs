@@ -7,10 +7,16 @@ using Coordinator.Silo.Orleans;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>What a silo says when it is ready: its address and commands that work as they stand.</summary>
+/// <summary>
+/// Builds the message that a silo prints when it is ready, with its address and example commands that run unmodified.
+/// </summary>
 internal static class ReadyMessage
 {
-    /// <param name="container">Where the silo is, and whoever reads this is not: files have to be copied out of it; null: in none.</param>
+    /// <summary>Builds the message.</summary>
+    /// <param name="container">
+    /// The silo's container, or null if it does not run in one. The reader is outside the container and must copy files
+    /// out of it.
+    /// </param>
     public static string For(Uri address, CoordinatorOptions options, string? container = null) =>
         For(address, options, container, isPowerShell: container is null && OperatingSystem.IsWindows());
 
@@ -25,13 +31,13 @@ internal static class ReadyMessage
         };
         string? token = TokenFile(options);
         if (!options.RequireAuthentication || (container is not null && token != OperatorTokenFile.PathIn(options.DataFolder)))
-            token = null; // Whoever has mounted it has it.
-        // In older PowerShells "curl" alone is another program.
+            token = null; // The user who mounted the token file already has the token.
+        // In older versions of PowerShell, "curl" is an alias for another command.
         string curl = isPowerShell ? "curl.exe -s" : "curl -s";
-        // The system's authorities are not asked: the certificate may be of none of them.
+        // Do not rely on the system trust store, which may not contain the certificate's issuer.
         if (options.Certificate is not null)
             curl += authority is null ? "k" : $" --cacert {Named(authority)}";
-        // Windows would ask the authority, which is a file alone, what it has revoked.
+        // Windows would try a revocation check, which a file-based certificate authority does not support.
         if (isPowerShell && authority is not null)
             curl += " --ssl-no-revoke";
         if (options.RequireAuthentication)
@@ -53,14 +59,17 @@ internal static class ReadyMessage
             Store a setting and read it:
               {{curl}} -X PUT {{url}}/v1/config/orders/currency -H 'Content-Type: text/plain' -d EUR; {{curl}} {{url}}/v1/config/orders/currency
             {{(options.Orleans is null || container is not null ? "" : MoreSilos(options))}}
-            Ctrl-C stops it.
+            Press Ctrl-C to stop.
 
             """;
 
         string Named(string path) => JoinCommand.Quoted(container is null ? path : Path.GetFileName(path));
     }
 
-    /// <summary>As the command "certificates" makes it; null: there is none that has signed the certificate, or that is for another name.</summary>
+    /// <summary>
+    /// Finds the authority file that the "certificates" command writes next to the certificate. Returns null if no such
+    /// authority signed the certificate or the certificate is for another host name.
+    /// </summary>
     private static string? AuthorityBeside(CertificateOptions certificate, string host)
     {
         string file = OwnCertificate.AuthorityOf(certificate);
@@ -79,7 +88,9 @@ internal static class ReadyMessage
         }
     }
 
-    /// <summary>Null: the token was given as an option, and is in no file.</summary>
+    /// <summary>
+    /// Returns the path of the operator token file, or null if the token was passed directly as an option.
+    /// </summary>
     private static string? TokenFile(CoordinatorOptions options) => options.OperatorTokenPath
         ?? (options.OperatorToken is null ? OperatorTokenFile.PathIn(options.DataFolder) : null);
 
@@ -88,13 +99,16 @@ internal static class ReadyMessage
         string[] commands = [.. files.OfType<string>().Select(file => $"docker cp {container}:{JoinCommand.Quoted(file)} .")];
         return commands.Length == 0 ? "" : $"""
 
-            What these commands need is in the container. Copy it out, once:
+            The commands below need files from the container. Copy them once:
               {string.Join(" && ", commands)}
 
             """;
     }
 
-    /// <summary>The next silo listens at loopback, where silos do without TLS unless it is said.</summary>
+    /// <summary>
+    /// Returns the TLS option for the next silo. That silo listens on loopback, where TLS between silos is off by
+    /// default.
+    /// </summary>
     private static string TlsOption(OrleansTlsMode mode) =>
         mode == OrleansTlsMode.None
         || Environment.GetCommandLineArgs().Any(word => word.StartsWith("--Coordinator:Orleans:Tls", StringComparison.OrdinalIgnoreCase))
@@ -103,13 +117,13 @@ internal static class ReadyMessage
 
     private static string MoreSilos(CoordinatorOptions options) => $"""
 
-        Run another silo on this machine; repeat it for more:
+        To add a server on this machine, run this command (once for each server):
           {JoinCommand.For(options.SharedFolder)}{TlsOption(options.Orleans!.Tls)}
         {(options.ConnectionString is null
-            ? "Silos on other machines need a PostgreSQL server that all of them reach: ConnectionStrings__Coordinator."
+            ? "Servers on other machines need a shared PostgreSQL server. Set ConnectionStrings__Coordinator."
             : IPAddress.IsLoopback(options.Orleans.Address ?? options.Listen.Address)
-            ? "For silos on other machines start this one again with an address that they reach: --listen http://ADDRESS:PORT."
-            : "On another machine: the same program with the same ConnectionStrings__Coordinator and an address of its own, --listen.")}
+            ? "To add servers on other machines, restart this server on an address that they can reach: --listen http://ADDRESS:PORT."
+            : "On another machine, run the same program with the same ConnectionStrings__Coordinator and its own --listen address.")}
 
         """;
 }

@@ -14,9 +14,11 @@ using Npgsql;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The life of the process: options, data folder, port, PostgreSQL, peers, and back. Whatever ends it, wherever it was,
-/// what was started is stopped in the opposite order, and what cannot be done is said in one message.
+/// Runs the process: reads the options, then opens the data folder, the port, PostgreSQL and the peers.
 /// </summary>
+/// <remarks>
+/// On any exit, the parts that were started are stopped in reverse order. A failure is reported in a single message.
+/// </remarks>
 internal sealed class SiloLifetime : IDisposable
 {
     private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(200);
@@ -47,7 +49,8 @@ internal sealed class SiloLifetime : IDisposable
         _postgres = new PrivateServers(options.SharedFolder, options.Postgres, _logger, _time);
     }
 
-    /// <param name="asked">Cancelled by a manager of services that asks the silo to stop.</param>
+    /// <summary>Runs the silo until it stops.</summary>
+    /// <param name="asked">Canceled when a service manager requests a stop.</param>
     public static async Task<ExitCode> RunAsync(string[] args, CancellationToken asked = default)
     {
         try
@@ -66,7 +69,7 @@ internal sealed class SiloLifetime : IDisposable
 
             IConfiguration configuration = SiloConfiguration.Load(args);
             CoordinatorOptions options = OptionsReader.Read(configuration);
-            // Files that are of no use are found out before anything is made.
+            // Detect invalid backup files before anything is created.
             ClusterRestore? restore = options.Restore?.Open(options.Groups);
             await FoundingCheck.CheckAsync(options);
             ImageDefaults.Find((IConfigurationRoot)configuration, AppContext.BaseDirectory)?.Keep();
@@ -80,7 +83,7 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (StartupException e)
         {
-            string what = e.ExitCode == ExitCode.DeclaredDead ? "Coordinator ends: " : "Coordinator cannot start: ";
+            string what = e.ExitCode == ExitCode.DeclaredDead ? "Coordinator is exiting: " : "Coordinator cannot start: ";
             await Console.Error.WriteLineAsync(what + e.Message);
             return e.ExitCode;
         }
@@ -92,7 +95,10 @@ internal sealed class SiloLifetime : IDisposable
         _postgres.Dispose();
     }
 
-    /// <summary>A silo that joins another one gets a folder and a port beside that one's, unless it is given its own.</summary>
+    /// <summary>
+    /// Opens the data folder. A joining silo gets a folder and a port next to those of the first silo, unless they are
+    /// configured.
+    /// </summary>
     private static DataFolder OpenFolder(IConfiguration configuration, ref CoordinatorOptions options)
     {
         if (options.Join is not { } first)
@@ -100,7 +106,7 @@ internal sealed class SiloLifetime : IDisposable
         if (!Directory.Exists(first))
         {
             throw new StartupException(
-                ExitCode.BadOptions, $"There is no folder {first} (--join): it names the data folder of a silo on this machine.");
+                ExitCode.BadOptions, $"The folder {first} does not exist. --join must name the data folder of a server on this machine.");
         }
 
         (DataFolder folder, int number) = SiloConfiguration.IsGiven(configuration, "DataFolder")
@@ -119,7 +125,7 @@ internal sealed class SiloLifetime : IDisposable
     private async Task<ExitCode> RunAsync(CancellationToken asked)
     {
         using StopSignals signals = new(ForceExit, _time);
-        await using CancellationTokenRegistration stopped = asked.Register(() => signals.Stop("the service is stopped"));
+        await using CancellationTokenRegistration stopped = asked.Register(() => signals.Stop("service stop requested"));
         try
         {
             await _manager.FollowAsync(StartAsync(signals.Stopping));
@@ -131,7 +137,8 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (StartupException) when (signals.Stopping.WaitHandle.WaitOne(SignalDelay))
         {
-            // A signal to the process group ends the programs that start PostgreSQL too, and their end may be seen first.
+            // A signal to the process group also kills the programs that start PostgreSQL, and their exit may be
+            // observed before the signal.
             _logger.Stopping(signals.Reason);
         }
         finally
@@ -143,7 +150,10 @@ internal sealed class SiloLifetime : IDisposable
         return signals.IsForced ? ExitCode.Forced : ExitCode.Stopped;
     }
 
-    /// <exception cref="StartupException">It cannot start; also where a disk is full or read-only.</exception>
+    /// <summary>Starts the silo.</summary>
+    /// <exception cref="StartupException">
+    /// The silo cannot start, for example because a disk is full or read-only.
+    /// </exception>
     private async Task StartAsync(CancellationToken stopping)
     {
         try
@@ -198,7 +208,7 @@ internal sealed class SiloLifetime : IDisposable
             _logger.Ready(ListenAddress.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
     }
 
-    /// <summary>A folder without a database of its own is nobody's identity.</summary>
+    /// <summary>Warns if the data folder is a copy. Only a folder with its own database identifies a cluster.</summary>
     private void NoteOrigin()
     {
         if (_options is not { ConnectionString: null, Join: null })
@@ -208,7 +218,9 @@ internal sealed class SiloLifetime : IDisposable
         FolderOrigin.Keep(_options.DataFolder);
     }
 
-    /// <summary>The other silos hear of a key before any value is encrypted with it here.</summary>
+    /// <summary>
+    /// Applies reloaded secrets. A new key is announced to the other silos before this silo encrypts any value with it.
+    /// </summary>
     private void RenewSecrets(CoordinatorOptions options)
     {
         _monitor!.SecretKeys = SecretKey.IdsOf(options.SecretKeys);
@@ -227,11 +239,12 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The monitor tells of a full disk. Clients are served, and health checks fail: whoever acts on them starts the silo anew.
+            // The monitor reports a full disk. Clients are still served, but health checks fail, so a supervisor that
+            // acts on them restarts the silo.
         }
     }
 
-    /// <summary>Returns when the silo is ready.</summary>
+    /// <summary>Starts the host and waits until the silo is ready.</summary>
     private async Task<SiloHost> StartGroupAsync(string connectionString, CancellationToken stopping)
     {
         try
@@ -243,14 +256,12 @@ internal sealed class SiloLifetime : IDisposable
                 await (await Task.WhenAny(group.Failed, Task.Delay(ReadyInterval, stopping)));
             return group;
         }
-        // Silos that want TLS and one that has none don't hear each other, so neither can say why.
+        // A silo without TLS cannot communicate with silos that require TLS, so neither side learns the cause.
         catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && _options.Orleans?.Tls is OrleansTlsMode.None or OrleansTlsMode.Accept)
         {
             throw new StartupException(
                 ExitCode.DeclaredDead,
-                "The other silos have declared this one dead before it was ready. They may require TLS, and this one calls them without it "
-                + $"(Coordinator:Orleans:Tls is {_options.Orleans?.Tls}): start it with the command that the first silo prints when it is ready. "
-                + "If they don't, start it again: it comes back as a new one.",
+                $"The other servers declared this server dead before it was ready. They may require TLS, but this server connects without it (Coordinator:Orleans:Tls is {_options.Orleans?.Tls}). In that case, use the command that the first server prints when it is ready. Otherwise, restart this server, and it rejoins as a new member.",
                 e);
         }
     }
@@ -308,8 +319,8 @@ internal sealed class SiloLifetime : IDisposable
         return connectionString;
     }
 
-    // Requests and backups first, then the peers that serve them, then the server that the peers write to: each has its share of
-    // the time that StopSignals allows, and each is stopped even if the one before it cannot be.
+    // Stop requests and backups first, then the peers that serve them, then PostgreSQL. Each step gets a share of the
+    // time that StopSignals allows, and each runs even if the previous step fails.
     private async Task StopAsync()
     {
         _manager.TellStopping();
@@ -348,7 +359,7 @@ internal sealed class SiloLifetime : IDisposable
 
     private void ForceExit()
     {
-        Console.Error.WriteLine("Coordinator: ending by force.");
+        Console.Error.WriteLine("Coordinator: forcing exit.");
         _postgres.KillAsync().Wait(TimeSpan.FromMilliseconds(500));
         Environment.Exit((int)ExitCode.Forced);
     }

@@ -2,13 +2,16 @@ using System.Net;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Every message that the silo's process logs, with its stable event id (1000–1099, without those of the private PostgreSQL).</summary>
+/// <summary>
+/// Log messages of the silo process, with stable event ids 1000 to 1099. The private PostgreSQL server's messages are
+/// defined elsewhere.
+/// </summary>
 internal static partial class SiloLog
 {
     [LoggerMessage(1000, LogLevel.Information, "Data folder {Folder}")]
     public static partial void DataFolderTaken(this ILogger logger, string folder);
 
-    [LoggerMessage(1001, LogLevel.Information, "Using the PostgreSQL of ConnectionStrings:Coordinator: {Server}")]
+    [LoggerMessage(1001, LogLevel.Information, "Using PostgreSQL from ConnectionStrings:Coordinator: {Server}")]
     public static partial void UsingConnectionString(this ILogger logger, string server);
 
     [LoggerMessage(1002, LogLevel.Information, "Stopping: {Reason}")]
@@ -17,19 +20,19 @@ internal static partial class SiloLog
     [LoggerMessage(1003, LogLevel.Information, "Stopped")]
     public static partial void Stopped(this ILogger logger);
 
-    [LoggerMessage(1004, LogLevel.Warning, "Listening on {Address}, which is not loopback, {Without} (AllowInsecure)")]
+    [LoggerMessage(1004, LogLevel.Warning, "Listening on non-loopback address {Address} {Without} (AllowInsecure)")]
     public static partial void ListeningInsecurely(this ILogger logger, string address, string without);
 
-    [LoggerMessage(1005, LogLevel.Error, "The peers are still busy after {Patience}; going on without them")]
+    [LoggerMessage(1005, LogLevel.Error, "The peers did not stop within {Patience}. Continuing shutdown")]
     public static partial void GroupNotStopped(this ILogger logger, TimeSpan patience);
 
-    [LoggerMessage(1006, LogLevel.Critical, "Another process is silo {SiloId}, as silo {Told} says: this one stops")]
+    [LoggerMessage(1006, LogLevel.Critical, "Server {Told} reports that another process is already running as server {SiloId}. This process is stopping")]
     public static partial void SiloIdTaken(this ILogger logger, string siloId, string told);
 
-    [LoggerMessage(1007, LogLevel.Information, "Silo {Silo} was still listed as active, and has ended: it is dead")]
+    [LoggerMessage(1007, LogLevel.Information, "Server {Silo} was listed as active but has exited. It is now marked as dead")]
     public static partial void SiloFoundDead(this ILogger logger, string silo);
 
-    [LoggerMessage(1008, LogLevel.Warning, "This has no effect: {Setting}")]
+    [LoggerMessage(1008, LogLevel.Warning, "This setting has no effect: {Setting}")]
     public static partial void SettingNotUsed(this ILogger logger, string setting);
 
     [LoggerMessage(1009, LogLevel.Warning, "{Note}")]
@@ -38,78 +41,77 @@ internal static partial class SiloLog
     [LoggerMessage(1010, LogLevel.Information, "Coordinator is ready at {Url}")]
     public static partial void Ready(this ILogger logger, string url);
 
-    [LoggerMessage(1011, LogLevel.Information, "Clients are shown the certificate in {File}, which ends at {Ends:u}")]
+    [LoggerMessage(1011, LogLevel.Information, "Using the server certificate in {File}, which expires at {Ends:u}")]
     public static partial void CertificateTaken(this ILogger logger, string file, DateTimeOffset ends);
 
-    [LoggerMessage(1012, LogLevel.Warning, "The certificate in {File} ends at {Ends:u}: clients refuse it from then on. Renew the file; no restart is needed")]
+    [LoggerMessage(1012, LogLevel.Warning, "The certificate in {File} expires at {Ends:u}, after which clients reject it. Replace the file; no restart is needed")]
     public static partial void CertificateEnds(this ILogger logger, string file, DateTimeOffset ends);
 
-    [LoggerMessage(1013, LogLevel.Error, "{Problem} Clients are still shown the one before")]
+    [LoggerMessage(1013, LogLevel.Error, "{Problem} The previous certificate remains in use")]
     public static partial void CertificateRefused(this ILogger logger, string problem);
 
-    [LoggerMessage(1014, LogLevel.Warning, "Metrics, traces or logs do not arrive at the collector that OTEL_… names: {Reason}")]
+    [LoggerMessage(1014, LogLevel.Warning, "Cannot send metrics, traces or logs to the collector configured by the OTEL_* variables: {Reason}")]
     public static partial void TelemetryNotSent(this ILogger logger, string reason);
 
-    [LoggerMessage(1015, LogLevel.Warning, "Whoever started this service cannot be told how it is: {Problem}")]
+    [LoggerMessage(1015, LogLevel.Warning, "Cannot notify the service manager: {Problem}")]
     public static partial void ServiceManagerNotTold(this ILogger logger, string problem);
 
-    [LoggerMessage(1016, LogLevel.Critical, "The service has ended with code {ExitCode}. {Problem}")]
+    [LoggerMessage(1016, LogLevel.Critical, "The service exited with code {ExitCode}. {Problem}")]
     public static partial void ServiceEnded(this ILogger logger, int exitCode, string problem);
 
-    [LoggerMessage(1017, LogLevel.Warning, "The certificate in {File}, which the silo makes itself, cannot be renewed now; the next try is in a day. {Problem}")]
+    [LoggerMessage(1017, LogLevel.Warning, "Failed to renew the generated certificate in {File}. The next attempt is in one day. {Problem}")]
     public static partial void CertificateNotRenewed(this ILogger logger, string file, string problem);
 
-    [LoggerMessage(1018, LogLevel.Warning, "The certificate in {File} begins at {Begins:u}: clients refuse it until then. This machine's clock is wrong, or the one was that it was made by")]
+    [LoggerMessage(1018, LogLevel.Warning, "The certificate in {File} is not valid before {Begins:u}, and clients reject it until then. Check the clocks of this machine and of the machine that issued it")]
     public static partial void CertificateBegins(this ILogger logger, string file, DateTimeOffset begins);
 
     [LoggerMessage(1019, LogLevel.Warning,
-        "The certificate in {File} names its purposes (extended key usage), and not that of servers (serverAuth): clients and other silos refuse it")]
+        "The extended key usage of the certificate in {File} does not include server authentication (serverAuth). Clients and other servers reject it")]
     public static partial void CertificateNotForServers(this ILogger logger, string file);
 
-    [LoggerMessage(1040, LogLevel.Warning, "The disk of {Folder} is nearly full: {Free} are free, of {Size}. PostgreSQL stops when nothing is left")]
+    [LoggerMessage(1040, LogLevel.Warning, "The disk that contains {Folder} is nearly full: {Free} of {Size} free. PostgreSQL stops when the disk is full")]
     public static partial void DiskNearlyFull(this ILogger logger, string folder, string free, string size);
 
-    [LoggerMessage(1041, LogLevel.Information, "The disk of {Folder} has room again: {Free}")]
+    [LoggerMessage(1041, LogLevel.Information, "The disk that contains {Folder} has enough space again: {Free} free")]
     public static partial void DiskHasRoom(this ILogger logger, string folder, string free);
 
-    [LoggerMessage(1042, LogLevel.Warning, "Another silo's clock differs from this machine's by {Offset}: one of them is wrong. Have both set by NTP")]
+    [LoggerMessage(1042, LogLevel.Warning, "Another server's clock differs from this machine's by {Offset}. Synchronize both clocks with NTP")]
     public static partial void ClocksDiffer(this ILogger logger, TimeSpan offset);
 
-    [LoggerMessage(1043, LogLevel.Warning, "The disk of {Folder} cannot be looked at: {Problem}")]
+    [LoggerMessage(1043, LogLevel.Warning, "Cannot check the disk space of {Folder}: {Problem}")]
     public static partial void DiskNotSeen(this ILogger logger, string folder, string problem);
 
     [LoggerMessage(1044, LogLevel.Warning,
-        "The configuration of group {Group} takes {Size} MiB, and {Limit} are the limit: then it takes no more puts until something is deleted")]
+        "The configuration of group {Group} uses {Size} MiB of its {Limit} MiB limit. At the limit, puts are rejected until keys are deleted")]
     public static partial void ConfigurationNearlyFull(this ILogger logger, int group, long size, long limit);
 
     [LoggerMessage(1045, LogLevel.Warning,
-        "Whoever is let in may administer this cluster, as no access policy is enabled: put one with the operator's token (PUT /v1/access, or coordctl access put)")]
+        "No access policy is enabled, so every admitted caller can administer this cluster. Use the operator token to install one (PUT /v1/access, or coordctl access put)")]
     public static partial void AllAdminister(this ILogger logger);
 
     [LoggerMessage(1046, LogLevel.Error,
-        "Silo {Silo} encrypts secret values with a key that this one lacks: give all silos the same file (Secrets:KeyFile)")]
+        "Server {Silo} encrypts secret values with a key that this server lacks. Configure all servers with the same key file (Secrets:KeyFile)")]
     public static partial void SecretKeyMissing(this ILogger logger, string silo);
 
     [LoggerMessage(1047, LogLevel.Warning,
-        "The cluster was restored, and nobody gets a lock until {Until:u}: whoever held one before may still work. If none of them does any more, coordctl end-hold-back ends this")]
+        "The cluster was restored and grants no locks until {Until:u}, because former holders may still be running. If all of them have stopped, run coordctl end-hold-back to end the grace period")]
     public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until);
 
     [LoggerMessage(1048, LogLevel.Information, "The restored cluster grants locks again")]
     public static partial void GrantsAgain(this ILogger logger);
 
     [LoggerMessage(1049, LogLevel.Warning,
-        "{Sessions} sessions of group {Group} have waited for each other for more than a minute: none of them goes on until one gives up, or is ended")]
+        "{Sessions} sessions in group {Group} have been deadlocked for more than a minute. They stay blocked until one of them cancels its wait or is closed")]
     public static partial void Deadlock(this ILogger logger, int sessions, int group);
 
-    [LoggerMessage(1060, LogLevel.Information, "The secret in {File} is another one now, and counts from now on")]
+    [LoggerMessage(1060, LogLevel.Information, "The secret in {File} has changed and is now in effect")]
     public static partial void SecretTaken(this ILogger logger, string file);
 
-    [LoggerMessage(1061, LogLevel.Error, "The secret in {File} cannot be used, and the one before still counts: {Problem}")]
+    [LoggerMessage(1061, LogLevel.Error, "The secret in {File} cannot be used, so the previous secret remains in effect: {Problem}")]
     public static partial void SecretRefused(this ILogger logger, string file, string problem);
 
     [LoggerMessage(1062, LogLevel.Warning,
-        "The data folder {Folder} is a copy of {Original}. If a silo runs there still, both give out the same locks and tokens: stop one of them. What it has "
-        + "granted since the copy was made is not known here")]
+        "The data folder {Folder} is a copy of {Original}. If a server still runs there, both servers grant the same locks and tokens, and you must stop one of them. This server does not know about grants made there since the copy")]
     public static partial void FolderCopied(this ILogger logger, string folder, string original);
 
     [LoggerMessage(1063, LogLevel.Information, "The servers of this cluster encrypt and authenticate their connections with automatic keys")]
@@ -120,15 +122,15 @@ internal static partial class SiloLog
         + "to Require on all servers, or set Coordinator:AllowInsecure to true if the network is trusted")]
     public static partial void OrleansClientRejected(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(1050, LogLevel.Information, "Backup {Folder} is made and verified: {Groups} groups, {Bytes} bytes")]
+    [LoggerMessage(1050, LogLevel.Information, "Created and verified backup {Folder}: {Groups} groups, {Bytes} bytes")]
     public static partial void BackupMade(this ILogger logger, string folder, int groups, long bytes);
 
-    [LoggerMessage(1051, LogLevel.Error, "No backup was made, the next try is in {Delay}: {Problem}")]
+    [LoggerMessage(1051, LogLevel.Error, "Backup failed and will be retried in {Delay}: {Problem}")]
     public static partial void BackupFailed(this ILogger logger, TimeSpan delay, string problem);
 
     [LoggerMessage(1052, LogLevel.Warning, "The old backup {Folder} cannot be deleted: {Problem}")]
     public static partial void BackupNotDeleted(this ILogger logger, string folder, string problem);
 
-    [LoggerMessage(1053, LogLevel.Warning, "Somebody has waited for {Waited} in group {Group}: the holder may hang")]
+    [LoggerMessage(1053, LogLevel.Warning, "A request has been waiting for {Waited} in group {Group}. The holder may be hung")]
     public static partial void LongWait(this ILogger logger, TimeSpan waited, int group);
 }

@@ -3,17 +3,18 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Ctrl-C and its like. The first asks to stop in order; a second one, or <see cref="Patience"/> after the first, ends
-/// the process by force. So a stop takes less than ten seconds whatever hangs.
+/// Handles Ctrl-C and other stop signals. The first signal starts a graceful shutdown. A second signal, or
+/// <see cref="Patience"/> after the first, forces the process to exit. A stop therefore always takes less than ten
+/// seconds.
 /// </summary>
 internal sealed class StopSignals : IDisposable
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(9);
 
-    // A launcher and a terminal may each pass on the same Ctrl-C: that is one, not an impatient second.
+    // A launcher and a terminal may both forward the same Ctrl-C, which must count as one signal.
     private static readonly TimeSpan SameSignal = TimeSpan.FromMilliseconds(500);
 
-    private const int InterruptNumber = 2; // SIGINT and SIG_DFL, the same on Linux and macOS.
+    private const int InterruptNumber = 2; // SIGINT and SIG_DFL have the same values on Linux and macOS.
     private const nint DefaultHandler = 0;
 
     private readonly TimeProvider _time;
@@ -23,7 +24,8 @@ internal sealed class StopSignals : IDisposable
     private readonly Action _force;
     private long? _firstAt;
 
-    /// <param name="force">Ends the process; called from a thread of its own.</param>
+    /// <summary>Registers the signal handlers.</summary>
+    /// <param name="force">Terminates the process. It is called on a dedicated thread.</param>
     public StopSignals(Action force, TimeProvider time)
     {
         _force = force;
@@ -38,10 +40,10 @@ internal sealed class StopSignals : IDisposable
 
     public CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>Which signal it was; empty before one came.</summary>
+    /// <summary>The signal or other reason for the stop, or empty if no stop was requested.</summary>
     public string Reason { get; private set; } = "";
 
-    /// <summary>Whether the process is being ended by force.</summary>
+    /// <summary>Whether the process is being forced to exit.</summary>
     public bool IsForced { get; private set; }
 
     public void Dispose()
@@ -56,7 +58,7 @@ internal sealed class StopSignals : IDisposable
         Stop(context.Signal == PosixSignal.SIGINT ? "Ctrl-C" : context.Signal.ToString());
     }
 
-    /// <summary>Somebody asks to stop, by a signal or otherwise.</summary>
+    /// <summary>Requests a stop. A repeated request forces the process to exit.</summary>
     public void Stop(string reason)
     {
         lock (_registrations)
@@ -76,7 +78,7 @@ internal sealed class StopSignals : IDisposable
 
         Reason = reason;
 
-        // A thread, not a timer: it has to act even when the thread pool is what hangs.
+        // Use a thread instead of a timer, so that the forced exit works even if the thread pool is blocked.
         StartThread(() =>
         {
             if (!_ended.Wait(Patience))
@@ -93,8 +95,8 @@ internal sealed class StopSignals : IDisposable
         _force();
     }
 
-    // A shell starts what it puts into the background with SIGINT ignored, and .NET leaves it so; but whoever sends it
-    // to a silo means it.
+    // A shell starts background jobs with SIGINT ignored, and .NET preserves that. A SIGINT sent to a silo is
+    // intentional, so restore the default.
     private static void HeedInterrupts()
     {
         if (!OperatingSystem.IsWindows())

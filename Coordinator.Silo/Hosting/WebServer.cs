@@ -17,8 +17,8 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The HTTP server of the silo. It listens before anything else is started, so that a taken port is found out first;
-/// until <see cref="Serve"/> it says that it is alive, and that it is not ready.
+/// The silo's HTTP server. It starts before everything else, so that a port conflict is detected first. Until
+/// <see cref="Serve"/> is called, it reports that it is live but not ready.
 /// </summary>
 internal sealed class WebServer : IAsyncDisposable
 {
@@ -36,12 +36,12 @@ internal sealed class WebServer : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
         ConfigureLogging(builder.Logging, configuration);
-        // Otherwise its libraries are not even loaded.
+        // Without an export, the OpenTelemetry assemblies are never loaded.
         if (Otlp.SendsAny)
             builder.AddOtlpExport(Otlp, options.Groups * options.Peers);
         builder.Services.AddSingleton(Warnings);
 
-        // The signals are the process's own affair: see StopSignals.
+        // StopSignals handles the process's signals instead of the host lifetime.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.Services.AddCoordinatorHttp(http =>
         {
@@ -59,7 +59,7 @@ internal sealed class WebServer : IAsyncDisposable
         _app = builder.Build();
         _pipeline = Build(app =>
         {
-            // Whoever waits for the silo to be ready asks many times a second.
+            // Do not trace these requests, because callers that wait for readiness poll many times per second.
             app.Use(next => context =>
             {
                 HttpSpans.LeaveOut();
@@ -71,27 +71,33 @@ internal sealed class WebServer : IAsyncDisposable
         _app.Run(context => _pipeline(context));
     }
 
-    /// <summary>Where metrics, traces and logs are sent.</summary>
+    /// <summary>The export settings for metrics, traces and logs.</summary>
     public OtlpSettings Otlp { get; } = OtlpSettings.OfProcess();
 
-    /// <summary>Shown by /v1/status.</summary>
+    /// <summary>The warnings that /v1/status returns.</summary>
     public SiloWarnings Warnings { get; } = new();
 
-    /// <summary>Whether the log is made for people, and not for a program, which wants an entry in each line.</summary>
+    /// <summary>
+    /// Whether the log uses the human-readable format. Other formats are parsed by programs that expect one entry per
+    /// line.
+    /// </summary>
     public bool IsLogForPeople =>
         ConsoleFormatterNames.Simple.Equals(
             _app.Services.GetRequiredService<IOptions<ConsoleLoggerOptions>>().Value.FormatterName, StringComparison.OrdinalIgnoreCase);
 
     public ILoggerFactory Loggers => _app.Services.GetRequiredService<ILoggerFactory>();
 
-    /// <summary>After <see cref="StartAsync"/>; null: there is none.</summary>
+    /// <summary>The server certificate, or null if none is configured. Set by <see cref="StartAsync"/>.</summary>
     public ServerCertificate? Certificate { get; private set; }
 
-    /// <summary>As it is after <see cref="StartAsync"/>: with the port that port 0 has become.</summary>
+    /// <summary>
+    /// The bound address, with the actual port if port 0 was configured. Available after <see cref="StartAsync"/>.
+    /// </summary>
     public Uri Address => new(
         _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First());
 
-    /// <exception cref="StartupException">The address cannot be had, or the certificate not be used.</exception>
+    /// <summary>Loads the certificate and starts listening.</summary>
+    /// <exception cref="StartupException">The address is unavailable or the certificate cannot be used.</exception>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         try
@@ -108,37 +114,39 @@ internal sealed class WebServer : IAsyncDisposable
         {
             throw new StartupException(
                 ExitCode.AddressUnavailable,
-                $"Port {_endpoint.Port} of {_endpoint.Address} is taken by another program. Stop that one, or choose another "
-                + $"port, for instance --listen http://{_endpoint.Address}:{(_endpoint.Port % 65535) + 1} (option Coordinator:Listen).",
+                $"Port {_endpoint.Port} on {_endpoint.Address} is already in use. Stop the program that uses it, or choose another port, for example --listen http://{_endpoint.Address}:{(_endpoint.Port % 65535) + 1} (option Coordinator:Listen).",
                 e);
         }
         catch (Exception e) when (e is SocketException or IOException)
         {
             throw new StartupException(
                 ExitCode.AddressUnavailable,
-                $"The address {_endpoint} cannot be listened on: {e.Message}. Choose another with --listen (option Coordinator:Listen).",
+                $"Cannot listen on {_endpoint}: {e.Message}. Choose another address with --listen (option Coordinator:Listen).",
                 e);
         }
     }
 
-    /// <summary>From here on requests go through the pipeline that <paramref name="configure"/> makes.</summary>
+    /// <summary>Routes all later requests through the pipeline that <paramref name="configure"/> builds.</summary>
     public void Serve(Action<IApplicationBuilder> configure) => _pipeline = Build(configure);
 
-    /// <summary>For what comes from now on.</summary>
+    /// <summary>Applies reloaded secrets to later requests.</summary>
     public void RenewSecrets(CoordinatorOptions options)
     {
         HttpInterfaceOptions http = _app.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
         (http.OperatorToken, http.SecretKeys) = (options.OperatorToken, options.SecretKeys);
     }
 
-    /// <summary>Lets open requests end for as long as <paramref name="patience"/>, then cuts them off.</summary>
+    /// <summary>Waits up to <paramref name="patience"/> for pending requests to complete, then aborts them.</summary>
     public async Task StopAsync(TimeSpan patience)
     {
         using CancellationTokenSource cut = new(patience);
         await _app.StopAsync(cut.Token);
     }
 
-    /// <summary>What is left of metrics, traces and logs is sent now; a collector that hangs does not keep the process.</summary>
+    /// <summary>
+    /// Flushes the remaining metrics, traces and logs. An unresponsive collector does not keep the process from
+    /// exiting.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (!Otlp.SendsAny)
@@ -146,7 +154,7 @@ internal sealed class WebServer : IAsyncDisposable
             await _app.DisposeAsync();
             return;
         }
-        // The exporters block their callers.
+        // The exporters block the calling thread.
         Task disposing = Task.Run(() => _app.DisposeAsync().AsTask());
         if (await Task.WhenAny(disposing, Task.Delay(CollectorPatience)) == disposing)
             await disposing;
@@ -163,7 +171,8 @@ internal sealed class WebServer : IAsyncDisposable
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = Limits.RequestBytesMax;
-        kestrel.Limits.MaxRequestLineSize = 16 * 1024; // A name of 1 KiB, percent-encoded, and a query with another.
+        // Enough for a percent-encoded name of 1 KiB in the path and another in the query.
+        kestrel.Limits.MaxRequestLineSize = 16 * 1024;
         kestrel.Limits.MaxRequestHeadersTotalSize = 32 * 1024;
         kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
         kestrel.Listen(_endpoint, listen =>
@@ -180,20 +189,21 @@ internal sealed class WebServer : IAsyncDisposable
         logging.AddFilter("Microsoft", LogLevel.Warning);
         logging.AddFilter("Npgsql", LogLevel.Warning);
         logging.AddFilter("Orleans", LogLevel.Warning);
-        logging.AddFilter("Polly", LogLevel.Error); // Each try of Orleans' placement, and again what came of it.
+        logging.AddFilter("Polly", LogLevel.Error); // Polly logs every attempt of Orleans' placement and its outcome.
 
-        // Of each grain service Orleans tells by the service's name that it starts and stops; and of each start that it would
-        // rather have a server's heaps, which the project's settings are against.
+        // Orleans logs the start and stop of each grain service under the service's name. At every start it also
+        // recommends server GC, which this project disables on purpose.
         logging.AddFilter("Coordinator.Grains.Orleans.PeersHereService", LogLevel.Warning);
         logging.AddFilter("Orleans.Runtime.Silo", LogLevel.Error);
-        // Its first look takes the time since the machine's start for the time since its last one.
+        // The watchdog's first check mistakes the machine's uptime for the time since its previous check.
         logging.AddFilter("Orleans.Runtime.Watchdog", LogLevel.Error);
 
-        // Failed starts are told to the person in a sentence of their own.
+        // Startup failures are reported to the user in a separate message.
         logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.None);
         logging.AddConfiguration(LoggingSettings.Read(configuration));
 
-        // Before the console's own: the configuration has the last word. systemd's journal adds the time, and reads the level.
+        // Register this before the console provider, so that the configuration can override it. The systemd journal
+        // adds timestamps and parses the level.
         logging.Services.Configure<ConsoleLoggerOptions>(console =>
             console.FormatterName = SystemdHelpers.IsSystemdService() ? ConsoleFormatterNames.Systemd : ConsoleFormatterNames.Simple);
         logging.Services.Configure<SimpleConsoleFormatterOptions>(console =>

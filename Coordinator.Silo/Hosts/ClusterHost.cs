@@ -12,8 +12,8 @@ using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 namespace Coordinator.Silo.Hosts;
 
 /// <summary>
-/// A silo's part of the groups in this process, over its own PostgreSQL, and links with the other silos. Answers
-/// HTTP from the beginning, and native clients as soon as it knows its cluster.
+/// Hosts this silo's peers on its own PostgreSQL database and links them to the other silos. HTTP is served from the
+/// start, and native clients are served once the cluster id is known.
 /// </summary>
 internal sealed class ClusterHost : SiloHost
 {
@@ -46,10 +46,15 @@ internal sealed class ClusterHost : SiloHost
     public override TimeSpan? ClockOffset => _options.Silos.Where(silo => silo.Id != _options.SiloId)
         .Select(silo => _links.StatusOf(silo.Id).ClockOffset).MaxBy(offset => offset?.Duration());
 
-    /// <param name="restore">What a new cluster is made of, the same on all silos; null: of nothing.</param>
-    /// <param name="certificate">What the other silos are shown over TLS; null: the links go without.</param>
-    /// <param name="serve">Called now, and again when there is more for <see cref="SiloHost.Configure"/> to put in.</param>
-    /// <exception cref="StartupException">The database or the links' address cannot be used.</exception>
+    /// <summary>Starts the host.</summary>
+    /// <param name="restore">
+    /// The backup for a new cluster, which must be the same on all silos, or null to start empty.
+    /// </param>
+    /// <param name="certificate">The TLS certificate for the links, or null for links without TLS.</param>
+    /// <param name="serve">
+    /// Called at startup, and again whenever <see cref="SiloHost.Configure"/> has more interfaces to add.
+    /// </param>
+    /// <exception cref="StartupException">The database or the link address cannot be used.</exception>
     public static async Task<ClusterHost> StartAsync(
         string connectionString, CoordinatorOptions options, ClusterRestore? restore, ServerCertificate? certificate, Action<SiloHost> serve,
         ILoggerFactory loggers, CancellationToken cancellationToken)
@@ -86,7 +91,8 @@ internal sealed class ClusterHost : SiloHost
         await _joining;
         if (_groups is not null)
             await _groups.HandOverAsync();
-        // The links' end tells the others that this silo is gone; nothing of the peers' is to be sent after it stops.
+        // Stop the peers first. Closing the links signals to other silos that this silo is gone, so no peer message may
+        // follow.
         if (_groups is not null)
             await _groups.DisposeAsync();
         if (_links is not null)
@@ -104,7 +110,7 @@ internal sealed class ClusterHost : SiloHost
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Before it had a peer.
+            // The silo stopped before it had a peer.
         }
         catch (Exception e)
         {
@@ -171,18 +177,17 @@ internal sealed class ClusterHost : SiloHost
         Answer = async call => call.Reply(await _groups.AnswerAsync(call.Request, call.Abandoned)),
     };
 
-    // Another live process is this silo: two of them would fence each other off for ever (rule 27).
+    // Another live process has this silo's id. The two processes would fence each other forever (rule 27).
     private void Refused(string silo, LinkRefusal refusal, string message)
     {
         if (refusal != LinkRefusal.SiloIdTaken)
             return;
         _logger.SiloIdTaken(_options.SiloId, silo);
-        _failed.TrySetException(new StartupException(ExitCode.SiloIdTaken, $"Silo {silo} refused this one: {message}"));
+        _failed.TrySetException(new StartupException(ExitCode.SiloIdTaken, $"Server {silo} rejected this server: {message}"));
     }
 
     private StartupException LinksRefused(Exception e) => new(
         ExitCode.AddressUnavailable,
-        $"The address {_options.LinkListen} cannot be listened on for the other silos: {e.Message} Choose another one "
-        + "(option Coordinator:Cluster:LinkListen, and this silo's Link on all silos).",
+        $"Cannot listen for other servers on {_options.LinkListen}: {e.Message} Choose another address (option Coordinator:Cluster:LinkListen, and this server's Link on all servers).",
         e);
 }

@@ -8,8 +8,8 @@ using Coordinator.Silo.Hosting;
 namespace Coordinator.Silo.Hosts;
 
 /// <summary>
-/// All peers of all groups in this process, over one PostgreSQL. Serves from <see cref="SiloHost.Configure"/> on; after
-/// <see cref="DisposeAsync"/> no peer writes.
+/// Hosts all peers of all groups in this process on one PostgreSQL database. Serving begins with
+/// <see cref="SiloHost.Configure"/>. No peer writes after <see cref="DisposeAsync"/>.
 /// </summary>
 internal sealed class EmbeddedHost : SiloHost
 {
@@ -28,8 +28,9 @@ internal sealed class EmbeddedHost : SiloHost
 
     public override bool IsReady => _groups.IsReady;
 
-    /// <param name="restore">What a new cluster is made of; null: of nothing.</param>
-    /// <exception cref="StartupException">The database cannot be used, or its groups not be opened.</exception>
+    /// <summary>Starts the host.</summary>
+    /// <param name="restore">The backup for a new cluster, or null to start empty.</param>
+    /// <exception cref="StartupException">The database cannot be used, or its groups cannot be opened.</exception>
     public static async Task<EmbeddedHost> StartAsync(
         string connectionString, CoordinatorOptions options, ClusterRestore? restore, ILoggerFactory loggers,
         CancellationToken cancellationToken)

@@ -21,8 +21,8 @@ using Orleans.Runtime.MembershipService.SiloMetadata;
 namespace Coordinator.Silo.Hosts;
 
 /// <summary>
-/// A silo of an Orleans cluster that this program has for itself. Answers HTTP from the beginning, and native clients
-/// as soon as the groups are found.
+/// Hosts peers in a silo of a dedicated Orleans cluster. HTTP is served from the start, and native clients are served
+/// once the cluster is bootstrapped.
 /// </summary>
 internal sealed class OrleansHost : SiloHost
 {
@@ -52,7 +52,7 @@ internal sealed class OrleansHost : SiloHost
 
     public IGrainFactory Grains => _host.Services.GetRequiredService<IGrainFactory>();
 
-    /// <summary>The cluster's id, as soon as that is known.</summary>
+    /// <summary>Completes with the cluster id when it is known.</summary>
     public Task<Guid> Founded => _groups.Founded;
 
     public override bool IsReady => _groups.IsReady;
@@ -65,10 +65,15 @@ internal sealed class OrleansHost : SiloHost
         _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = options.SecretKeys;
     }
 
-    /// <param name="certificate">What other silos and Orleans clients are shown, where the options want TLS.</param>
-    /// <param name="url">Where clients reach this silo; null: that is not told.</param>
-    /// <param name="restore">What a new cluster is made of; null: of nothing.</param>
-    /// <param name="serve">Called now, and again when there is more for <see cref="SiloHost.Configure"/> to put in.</param>
+    /// <summary>Starts the host.</summary>
+    /// <param name="certificate">
+    /// The certificate for other silos and Orleans clients, if the options enable TLS.
+    /// </param>
+    /// <param name="url">The client address of this silo, or null to not publish one.</param>
+    /// <param name="restore">The backup for a new cluster, or null to start empty.</param>
+    /// <param name="serve">
+    /// Called at startup, and again whenever <see cref="SiloHost.Configure"/> has more interfaces to add.
+    /// </param>
     /// <exception cref="StartupException">The database or the silo's address cannot be used.</exception>
     public static async Task<OrleansHost> StartAsync(
         string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore,
@@ -78,7 +83,8 @@ internal sealed class OrleansHost : SiloHost
         InstanceKeys? keys;
         try
         {
-            // The silo needs its tables before it looks for the others; and a database that cannot be used is found out here.
+            // The silo needs the Orleans tables to find other silos. Installing them also detects an unusable database
+            // early.
             await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, options.Orleans!.DataSource);
             await OrleansTables.InstallAsync(tables, cancellationToken, loggers.CreateLogger("Coordinator"));
             (secured, keys) = await AutomaticKeys.SecureAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
@@ -136,8 +142,8 @@ internal sealed class OrleansHost : SiloHost
     }
 
     /// <summary>
-    /// While PostgreSQL starts, this process has nothing to do: it makes a host that is never started, so that the code is
-    /// compiled by the time that the real one is made.
+    /// Builds a host that is never started while the process waits for PostgreSQL, so that the code is already
+    /// JIT-compiled for the real host.
     /// </summary>
     public static async Task WarmUpAsync(CoordinatorOptions options)
     {
@@ -159,7 +165,7 @@ internal sealed class OrleansHost : SiloHost
         }
         finally
         {
-            // Also of a silo that did not come to its start.
+            // Dispose of the groups even if the silo never started.
             await _groups.DisposeAsync();
             await _following;
             if (_host is IAsyncDisposable host)
@@ -194,10 +200,9 @@ internal sealed class OrleansHost : SiloHost
             .Select(fault => ToStartupException(fault, connectionString)).FirstOrDefault(explained => explained is not null)
         ?? new StartupException(
             ExitCode.AddressUnavailable,
-            $"The silo cannot be started at {place}: {e.Message} "
-            + "(options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
+            $"Cannot start the Orleans silo at {place}: {e.Message} (options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
 
-    /// <summary>The exception and all that caused it.</summary>
+    /// <summary>Returns the exception and all of its inner exceptions.</summary>
     private static IEnumerable<Exception> Faults(Exception e) => e switch
     {
         AggregateException many => many.InnerExceptions.SelectMany(Faults),
@@ -212,9 +217,9 @@ internal sealed class OrleansHost : SiloHost
         OrleansOptions orleans = options.Orleans!;
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddSingleton(loggers);
-        // The signals are the process's own affair: see StopSignals.
+        // StopSignals handles the process's signals instead of the host lifetime.
         builder.Services.AddSingleton<IHostLifetime, WebServer.NoLifetime>();
-        // For the clients that come through the Orleans cluster.
+        // These options apply to clients that connect through the Orleans cluster.
         builder.Services.Configure<HttpInterfaceOptions>(clients =>
         {
             clients.SecretKeys = options.SecretKeys;
@@ -232,7 +237,7 @@ internal sealed class OrleansHost : SiloHost
             });
             silo.Configure<SiloOptions>(named => named.SiloName = orleans.SiloName);
             silo.ConfigureEndpoints(address, ports.Silo, orleans.HasGateway ? ports.Gateway : 0, orleans.ListensEverywhere);
-            // Orleans means those of IPv4 alone by all addresses.
+            // Orleans' option to listen on any address covers only IPv4.
             if (orleans.ListensEverywhere && address.AddressFamily == AddressFamily.InterNetworkV6)
             {
                 silo.Configure<EndpointOptions>(endpoints =>
@@ -289,7 +294,7 @@ internal sealed class OrleansHost : SiloHost
         }
         catch (OperationCanceledException)
         {
-            // The silo stops.
+            // The silo is stopping.
         }
         catch (Exception e)
         {
@@ -300,6 +305,6 @@ internal sealed class OrleansHost : SiloHost
     private void SiloStopped()
     {
         if (!_isStopping)
-            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "The Orleans silo has stopped by itself; its log says why."));
+            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "The Orleans silo stopped unexpectedly. See the log for the cause."));
     }
 }

@@ -12,55 +12,66 @@ using Npgsql;
 
 namespace Coordinator.Silo.Hosts;
 
-/// <summary>The peers of this process, and how it serves its clients. After it is disposed of, no peer writes.</summary>
+/// <summary>
+/// The base class of hosts, which run this process's peers and serve its clients. No peer writes after disposal.
+/// </summary>
 internal abstract class SiloHost : IAsyncDisposable
 {
     private static readonly TimeSpan QueryPatience = TimeSpan.FromSeconds(5);
 
-    /// <summary>Whether a linearizable request would be served now.</summary>
+    /// <summary>Whether the silo can currently serve a linearizable request.</summary>
     public abstract bool IsReady { get; }
 
-    /// <summary>One gateway for each group, in the order of their numbers.</summary>
+    /// <summary>One gateway per group, ordered by group number.</summary>
     protected abstract IReadOnlyList<GroupGateway> Gateways { get; }
 
-    /// <summary>What native clients are told first; null: they are not served before the cluster is known.</summary>
+    /// <summary>
+    /// The first message for native clients, or null until the cluster id is known. Native clients are not served
+    /// before then.
+    /// </summary>
     protected abstract Welcome? Welcome { get; }
 
-    /// <summary>Whether native clients are served.</summary>
+    /// <summary>Whether the cluster id is known, so that native clients are served.</summary>
     internal bool IsFounded => Welcome is not null;
 
-    /// <summary>Known when it is ready.</summary>
+    /// <summary>The cluster id, which is available once the silo is ready.</summary>
     internal Guid ClusterId => Guid.Parse(Welcome!.ClusterId);
 
-    /// <summary>In the order of their numbers.</summary>
+    /// <summary>The gateways, ordered by group number.</summary>
     internal IReadOnlyList<GroupGateway> Groups => Gateways;
 
-    /// <summary>What the last check of this silo's databases has found; null: there was none.</summary>
+    /// <summary>The result of the last health check of this silo's databases, or null if none has run.</summary>
     public DatabaseHealth? DatabaseHealth => Gateways.Count == 0 ? null : Gateways[0].Database?.Invoke();
 
-    /// <summary>Of the groups that this silo leads.</summary>
+    /// <summary>Returns the configuration size of each group that this silo leads.</summary>
     public IEnumerable<(int Group, long Bytes)> ConfigurationSizes() =>
         Gateways.Select(group => (group.Group, Leader: group.Leader())).Where(one => one.Leader is not null)
             .Select(one => (one.Group, one.Leader!.Status.ConfigurationBytes));
 
-    /// <summary>Of the groups that this silo leads, and has looked into.</summary>
+    /// <summary>Returns the long waits of each group that this silo leads and has inspected.</summary>
     public IEnumerable<(int Group, LongWaits Waits)> FindLongWaits() =>
         Gateways.Select(group => (group.Group, Waits: group.LongWaits())).Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
 
-    /// <summary>Tells the other silos, if there are any, what people want to know of this one.</summary>
-    /// <param name="report">Not changed by anyone any more.</param>
+    /// <summary>Publishes this silo's status report to the other silos, if there are any.</summary>
+    /// <param name="report">The report, which must not be modified afterward.</param>
     public virtual void Tell(SiloReport report)
     {
     }
 
-    /// <summary>Since the cluster was restored, some group grants nothing until then; null: all do, as far as known here.</summary>
+    /// <summary>The end of the grace period after a restore, or null if no group is known to be in one.</summary>
     public DateTimeOffset? HeldBackUntil => Gateways.Max(group => group.GetStatus().HeldBackUntil);
 
-    /// <summary>A silo that encrypts secret values with another key than these; null: none does.</summary>
+    /// <summary>
+    /// Returns a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null if there
+    /// is none.
+    /// </summary>
     public string? FindOtherSecretKey(IReadOnlyList<uint> known) => Gateways.Count == 0 ? null
         : Gateways[0].SecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
 
-    /// <summary>Whether somebody may administer who has shown nothing but that he is let in; null: that can't be told now.</summary>
+    /// <summary>
+    /// Returns whether every admitted caller is allowed to administer the cluster, or null if that cannot be determined
+    /// now.
+    /// </summary>
     public async Task<bool?> MayAllAdministerAsync(CancellationToken stopping)
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
@@ -86,18 +97,26 @@ internal abstract class SiloHost : IAsyncDisposable
         }
     }
 
-    /// <summary>By how much the wall clock of the silo that differs most is ahead; null: no other one is heard.</summary>
+    /// <summary>
+    /// The largest wall clock offset of another silo, positive if that silo is ahead. Null if no other silo is
+    /// connected.
+    /// </summary>
     public virtual TimeSpan? ClockOffset => null;
 
-    /// <summary>Ends only when the silo cannot go on, with the <see cref="StartupException"/> that says why.</summary>
+    /// <summary>
+    /// A task that faults with a <see cref="StartupException"/> when the silo cannot continue. It never completes
+    /// otherwise.
+    /// </summary>
     public virtual Task Failed { get; } = new TaskCompletionSource().Task;
 
-    /// <summary>Takes the secrets between silos, and the keys for secret values, as they are in the options now.</summary>
+    /// <summary>Applies the current cluster secrets and encryption keys from the options.</summary>
     public virtual void RenewSecrets(CoordinatorOptions options)
     {
     }
 
-    /// <summary>Puts the interfaces to the groups into the pipeline, as far as they can be served now.</summary>
+    /// <summary>
+    /// Adds the guards, authentication and all currently available client interfaces to the pipeline.
+    /// </summary>
     public void Configure(IApplicationBuilder pipeline)
     {
         pipeline.UseCoordinatorGuards();
@@ -105,7 +124,9 @@ internal abstract class SiloHost : IAsyncDisposable
         MapInterfaces(pipeline);
     }
 
-    /// <summary>The same for whom an application has let in: who somebody is it has found out itself.</summary>
+    /// <summary>
+    /// Like <see cref="Configure"/>, but for callers that the hosting application has already authenticated.
+    /// </summary>
     public void ConfigureBehindApplication(IApplicationBuilder pipeline)
     {
         pipeline.UseCoordinatorGuards();
@@ -123,12 +144,13 @@ internal abstract class SiloHost : IAsyncDisposable
 
     protected static ReplicaOptions ReplicaOptionsOf(CoordinatorOptions options) => new()
     {
-        // The heartbeat is the tick: the election time-out is a whole number of them.
+        // One tick is one heartbeat interval, so the election timeout is rounded up to whole intervals.
         TickUs = (long)options.HeartbeatInterval.TotalMicroseconds,
         ElectionTicks = (int)Math.Ceiling(options.ElectionTimeout / options.HeartbeatInterval),
         HeartbeatTicks = 1,
         CheckEntries = options.StateCheckEntries,
-        // All peers are in this process, or the silos hear of each other when a leader is gone.
+        // Groups can quiesce because either all peers are in this process or the silos detect the loss of a leader's
+        // silo.
         QuiesceElections = 2,
     };
 
@@ -138,7 +160,9 @@ internal abstract class SiloHost : IAsyncDisposable
         TrustStorage = options.TrustStorage,
     };
 
-    /// <summary>What to tell the person who started the silo; null: the exception is a fault of the program.</summary>
+    /// <summary>
+    /// Converts an exception to a startup error for the operator. Returns null if the exception indicates a bug.
+    /// </summary>
     internal static StartupException? ToStartupException(Exception e, string connectionString)
     {
         switch (e)
@@ -153,8 +177,7 @@ internal abstract class SiloHost : IAsyncDisposable
                 NpgsqlConnectionStringBuilder parts = new(connectionString);
                 return new StartupException(
                     ExitCode.NoPostgres,
-                    $"The PostgreSQL server at {parts.Host}:{parts.Port}, database {parts.Database}, cannot be used: "
-                    + $"{e.Message} Start it, or correct ConnectionStrings__Coordinator.",
+                    $"Cannot use database {parts.Database} on the PostgreSQL server at {parts.Host}:{parts.Port}: {e.Message} Start PostgreSQL, or correct ConnectionStrings__Coordinator.",
                     e);
             default:
                 return null;

@@ -7,13 +7,18 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Adds the HTTP+JSON interface to an ASP.NET application.</summary>
+/// <summary>
+/// Provides extension methods that add the Coordinator HTTP interface to an ASP.NET Core application.
+/// </summary>
 public static class CoordinatorHttp
 {
     /// <summary>
-    /// Registers the options of both interfaces, HTTP and WebSocket, and sets the web server's limits to match. Its connections end
-    /// soon when their clients have vanished.
+    /// Registers the options of the HTTP and WebSocket interfaces and configures Kestrel's limits to match. Connections
+    /// to clients that have disappeared are closed promptly.
     /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="configure">An optional delegate that configures the options.</param>
+    /// <returns>The service collection, for chaining.</returns>
     public static IServiceCollection AddCoordinatorHttp(
         this IServiceCollection services, Action<HttpInterfaceOptions>? configure = null)
     {
@@ -27,14 +32,17 @@ public static class CoordinatorHttp
         return services;
     }
 
-    /// <summary>What the interfaces need, and nothing that limits the rest of an application that they are a part of.</summary>
+    /// <summary>
+    /// Registers the services and socket options of the interfaces without imposing limits on the rest of the hosting
+    /// application.
+    /// </summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaces(this IServiceCollection services)
     {
         services.AddOptions<SocketTransportOptions>().Configure(sockets => sockets.CreateBoundListenSocket = ListeningSocket.Bind);
         return services.AddInterfaceServices();
     }
 
-    /// <summary>The same without a change of the web server's connections.</summary>
+    /// <summary>Registers the services of the interfaces without changing the web server's socket options.</summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaceServices(this IServiceCollection services)
     {
         services.AddSingleton<AccessRefusals>();
@@ -45,8 +53,10 @@ public static class CoordinatorHttp
     }
 
     /// <summary>
-    /// To be first in the pipeline: answers every exception with a code, and refuses unknown hosts and foreign origins.
+    /// Adds middleware that converts exceptions to error responses and rejects unknown hosts and foreign origins. Add
+    /// it first in the pipeline.
     /// </summary>
+    /// <param name="app">The application builder.</param>
     public static void UseCoordinatorGuards(this IApplicationBuilder app)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -56,7 +66,7 @@ public static class CoordinatorHttp
         AllowedOrigins origins = new(options);
         HostAndOriginGuard guard = new(options, origins, logger);
         CrossOrigin crossOrigin = new(origins);
-        // Branches that are made from here on know it too.
+        // Branches that are created later inherit this property.
         app.Properties[nameof(HostAndOriginGuard)] = true;
         app.Use(next => context => exceptions.InvokeAsync(context, next));
         app.Use(next => context =>
@@ -69,9 +79,14 @@ public static class CoordinatorHttp
     }
 
     /// <summary>
-    /// To stand behind <see cref="UseCoordinatorGuards"/> and before the interfaces: finds out who calls, by an access token or what
-    /// else the options allow. An application that authenticates by itself, in front of this, needs it only for tokens.
+    /// Adds middleware that authenticates callers by access token or by another method that the options allow.
     /// </summary>
+    /// <remarks>
+    /// Add it after <see cref="UseCoordinatorGuards"/> and before the interfaces. An application that authenticates
+    /// callers earlier in the pipeline needs it only to support tokens.
+    /// </remarks>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
     public static void UseCoordinatorAuthentication(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -80,10 +95,13 @@ public static class CoordinatorHttp
     }
 
     /// <summary>
-    /// Called by each interface, for what an application may have forgotten. Where the options require authentication, it is there also
-    /// when nobody has called <see cref="UseCoordinatorAuthentication"/>; an application that authenticates by itself goes on doing so.
-    /// Without <see cref="UseCoordinatorGuards"/> it is only warned: nobody may have said by which names it is called.
+    /// Compensates for middleware that the application did not add. Each interface calls this method.
     /// </summary>
+    /// <remarks>
+    /// If the options require authentication and <see cref="UseCoordinatorAuthentication"/> was not called, it adds
+    /// authentication that also trusts the application's own. A missing <see cref="UseCoordinatorGuards"/> only logs a
+    /// warning, because the allowed host names may not be configured.
+    /// </remarks>
     internal static void AddWhatIsMissing(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         if (app.Properties.TryAdd(nameof(HostAndOriginGuard), true))
@@ -104,17 +122,27 @@ public static class CoordinatorHttp
         app.Properties[nameof(Authenticator)] = true;
     }
 
-    /// <summary>To be the last of the pipeline as long as there are no groups: says that the silo is starting.</summary>
+    /// <summary>
+    /// Adds terminal middleware that reports that the silo is starting. It is used until the groups are available.
+    /// </summary>
     internal static void MapStarting(this IApplicationBuilder app) => app.Run(
         context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : StartingAnswer.WriteAsync(context));
 
     /// <summary>
-    /// To be the last of the pipeline, or of a branch below a path: answers every request. Browsers get the console at its root.
+    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. Browsers get the console at
+    /// its root.
     /// </summary>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateway">The gateway of the cluster's only group.</param>
     public static void MapCoordinatorHttp(this IApplicationBuilder app, GroupGateway gateway) =>
         MapCoordinatorHttp(app, [gateway]);
 
-    /// <param name="gateways">One gateway for each group of the cluster, in the order of their numbers.</param>
+    /// <summary>
+    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. Browsers get the console at
+    /// its root.
+    /// </summary>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
     public static void MapCoordinatorHttp(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -126,10 +154,10 @@ public static class CoordinatorHttp
         EventStreams streams = new(checkedGateway, options, InterfaceServices.TimeOf(app), logger, InterfaceServices.StoppingOf(app));
         SnapshotSender snapshots = new(options, InterfaceServices.TimeOf(app), logger);
         HttpRouter router = new(checkedGateway, options, streams, snapshots, refusals);
-        // No ASP.NET routing: the router reads the raw target itself.
+        // ASP.NET Core routing is not used, because the router parses the raw request target.
         app.Run(context =>
         {
-            // Of this request alone: an application may take larger ones elsewhere.
+            // Limit only this request, because the application may accept larger bodies on other routes.
             if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
                 body.MaxRequestBodySize = HttpInterfaceOptions.BodyBytesMax;
             return ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : router.RouteAsync(context);

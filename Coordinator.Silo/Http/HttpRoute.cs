@@ -1,16 +1,19 @@
 namespace Coordinator.Silo.Http;
 
-/// <param name="parameter">The segments that stand for the template's parameters, in order, still encoded.</param>
+/// <summary>Handles a request that matched a route.</summary>
+/// <param name="parameter">
+/// The path segments that matched the template's parameters, in order and still percent-encoded.
+/// </param>
 internal delegate Task RouteHandler(HttpContext context, RequestTarget target, string[] parameter);
 
 /// <summary>
-/// One method and path of the HTTP interface. What is on the router's list is served, documented and fuzzed; nothing
-/// else is but the files of the console.
+/// A method and path of the HTTP interface. Every route in the router's list is served, documented and fuzzed. The only
+/// other paths are the console's files.
 /// </summary>
-/// <param name="Method">GET answers HEAD too.</param>
+/// <param name="Method">The HTTP method. GET also handles HEAD.</param>
 /// <param name="Template">
-/// Literal segments and parameters. A parameter is one segment, except "{name}", which takes all that the others leave;
-/// there is at most one of those.
+/// Literal segments and parameters. A parameter matches one segment, except "{name}", which matches all remaining
+/// segments and can occur at most once.
 /// </param>
 internal sealed record HttpRoute(string Method, string Template, RouteHandler Handler)
 {
@@ -18,11 +21,12 @@ internal sealed record HttpRoute(string Method, string Template, RouteHandler Ha
 
     private readonly string[] _parts = Template[1..].Split('/');
 
-    // Case counts, as it does to the server: that expects a body after "HeAD".
+    // Compare case-sensitively, as Kestrel does. It expects a response body for "HeAD".
     public bool Serves(string method) =>
         method == Method || (method == HttpMethods.Head && Method == HttpMethods.Get);
 
-    /// <returns>The parameters' segments; null when the path is not of this template.</returns>
+    /// <summary>Matches a path against the template.</summary>
+    /// <returns>The segments that match the parameters, or null if the path does not match.</returns>
     public string[]? Match(ReadOnlySpan<string> segments)
     {
         int name = Array.IndexOf(_parts, NameParameter);
@@ -30,7 +34,8 @@ internal sealed record HttpRoute(string Method, string Template, RouteHandler Ha
             return Fits(_parts, segments) ? Parameters(_parts, segments) : null;
         int tail = _parts.Length - name - 1;
         int count = segments.Length - name - tail;
-        // No name at all before a verb is a bad name; no name at the end is the path of the collection.
+        // An empty name before a verb matches and is rejected as invalid later. An empty name at the end is the
+        // collection's path.
         return count >= (tail == 0 ? 1 : 0)
             && Fits(_parts.AsSpan(0, name), segments[..name]) && Fits(_parts.AsSpan(name + 1), segments[^tail..])
                 ? segments[name..^tail].ToArray()

@@ -4,11 +4,11 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Finds the route of a request by its raw target, segment by segment, before anything is decoded.</summary>
+/// <summary>Routes a request by matching the segments of its raw target before they are decoded.</summary>
 internal sealed class HttpRouter(
     CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRefusals refusals)
 {
-    /// <summary>All routes except /v1/connect; the first match answers.</summary>
+    /// <summary>All routes except /v1/connect. The first match handles the request.</summary>
     public IReadOnlyList<HttpRoute> Routes { get; } =
     [
         .. new SessionResource(gateway, options).Routes,
@@ -57,17 +57,17 @@ internal sealed class HttpRouter(
         if (others.Count == 0)
         {
             return Problems.UnknownPathAsync(context,
-                $"There are /v1/connect, {string.Join(", ", Routes.Select(route => route.Template).Distinct())}.");
+                $"Unknown path. The available paths are /v1/connect, {string.Join(", ", Routes.Select(route => route.Template).Distinct())}.");
         }
 
         string[] verbs = HttpMethods.IsPost(context.Request.Method) ? VerbsOf(others) : [];
         return verbs.Length > 0
             ? Problems.UnknownPathAsync(context,
-                $"The path of a POST ends with what to do: {string.Join(" or ", verbs)}.")
+                $"The path of a POST request must end with an action: {string.Join(" or ", verbs)}.")
             : Problems.MethodNotAllowedAsync(context, AllowedOf(others));
     }
 
-    /// <summary>The verbs that a POST to such a name could have.</summary>
+    /// <summary>Returns the templates that add an action to the name in any of the given routes.</summary>
     private string[] VerbsOf(List<HttpRoute> named) =>
     [
         .. Routes.Select(route => route.Template).Where(template => named.Any(route =>

@@ -6,21 +6,23 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// What the web server listens on. What is set here holds for each connection that is accepted: one whose client has vanished
-/// without a word ends soon, so that nobody waits for a lock in its name.
+/// Creates the web server's listening socket. Accepted connections inherit its options, which close a connection soon
+/// after its client disappears, so that a dead client does not keep waiting for a lock.
 /// </summary>
 internal static class ListeningSocket
 {
-    /// <summary>A connection over which nothing came for so long is probed.</summary>
+    /// <summary>The idle time after which TCP keep-alive probes begin.</summary>
     private const int SilenceSeconds = 10;
     private const int ProbeSeconds = 5;
     private const int ProbesMax = 3;
 
-    // TCP_USER_TIMEOUT, which the runtime has no name for. No probes are sent while sent data, such as an event stream's, has not
-    // been acknowledged, and the system would send that again for a quarter of an hour.
+    // TCP_USER_TIMEOUT, which .NET has no name for. Keep-alive probes are not sent while data, such as an event
+    // stream's, is unacknowledged. Without this option, Linux retransmits that data for about 15 minutes.
     private const int LinuxUserTimeout = 18;
 
-    /// <summary>As usual, but for what its connections may hold back, and for how long they may be dead.</summary>
+    /// <summary>
+    /// Binds the socket as Kestrel does, and adds limits on unsent data and on the time to detect a dead connection.
+    /// </summary>
     public static Socket Bind(EndPoint endpoint)
     {
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
@@ -39,7 +41,7 @@ internal static class ListeningSocket
                 socket.SetRawSocketOption((int)SocketOptionLevel.Tcp, LinuxUserTimeout, BitConverter.GetBytes(milliseconds));
             }
         }
-        // A system that doesn't know one of them goes by its own times.
+        // If the system does not support one of these options, its defaults apply.
         catch (SocketException)
         {
             return socket;

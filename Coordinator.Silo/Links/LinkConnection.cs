@@ -10,14 +10,14 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// One open link, from its handshake to its end. Invariant: when <see cref="RunAsync"/> has ended, nothing of it is left,
-/// and nothing more is handed on from it.
+/// One open link, from its handshake until it closes. After <see cref="RunAsync"/> completes, its resources are
+/// released and it delivers no more messages.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "It holds nothing unless its wait handle is used.")]
+[SuppressMessage("Reliability", "CA1001", Justification = "It needs no disposal unless its wait handle is used.")]
 internal sealed class LinkConnection
 {
     private const int ChecksPerPing = 2;
-    private const long ClockUsMax = 253_402_300_799_999_999; // The end of year 9999, as of all dates here.
+    private const long ClockUsMax = 253_402_300_799_999_999; // The end of the year 9999, the maximum of DateTimeOffset.
     private static readonly TimeSpan CloseGrace = TimeSpan.FromMilliseconds(500);
 
     private readonly HandshakeResult _handshake;
@@ -58,20 +58,20 @@ internal sealed class LinkConnection
     public OutgoingForwards Forwards { get; }
 
     /// <summary>
-    /// Completes, and never fails, when nothing more is handed on from this connection and the host knows of its end.
+    /// Completes when this connection delivers no more messages and the host has been notified. The task never faults.
     /// </summary>
     public Task Ended => _ended.Task;
 
     public bool TrySend(Envelope envelope) => _outbox.TrySend(envelope);
 
-    /// <summary>Not thread-safe.</summary>
+    /// <summary>Sends the facts that have changed. This method is not thread-safe.</summary>
     public void Tell(SiloFacts facts)
     {
         foreach (SiloFacts piece in _told.Next(facts))
             _outbox.Send(new LinkFrame { Facts = piece });
     }
 
-    /// <summary>Whether the process on the other side answers within the time, over this very link.</summary>
+    /// <summary>Returns whether the other process responds to a ping on this connection within the timeout.</summary>
     public async Task<bool> IsAliveAsync(TimeSpan patience)
     {
         TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -87,27 +87,27 @@ internal sealed class LinkConnection
         _aborted.Cancel();
     }
 
-    /// <summary>Sends what waits, and closes.</summary>
+    /// <summary>Sends the queued frames and then closes the connection.</summary>
     public void Close()
     {
-        Interlocked.CompareExchange(ref _reason, "This silo closed it.", null);
+        Interlocked.CompareExchange(ref _reason, "This server closed the link.", null);
         _outbox.Complete();
         _aborted.CancelAfter(CloseGrace);
     }
 
-    /// <summary>Hands on what comes, until the connection ends.</summary>
-    /// <returns>Why it ended.</returns>
+    /// <summary>Delivers incoming messages until the connection closes.</summary>
+    /// <returns>The reason why it closed.</returns>
     public async Task<string> RunAsync()
     {
         Task sending = SendAsync();
-        // All links share a timer, and so wake the process once for all.
+        // All links share one timer, so the process wakes once for all of them.
         var ticks = TickSource.Of(_context.Time, _context.Options.PingInterval / ChecksPerPing);
         Action check = CheckLiveness;
         ticks.Add(check);
         try
         {
             string? problem = await ReadAsync();
-            Interlocked.CompareExchange(ref _reason, problem ?? "The other silo closed it.", null);
+            Interlocked.CompareExchange(ref _reason, problem ?? "The other server closed the link.", null);
         }
         catch (Exception e) when (IsLost(e))
         {
@@ -124,7 +124,9 @@ internal sealed class LinkConnection
         return _reason!;
     }
 
-    /// <summary>Settles what was under way; to be called once, when <see cref="RunAsync"/> has ended.</summary>
+    /// <summary>
+    /// Fails or cancels everything that was in flight. Call this once, after <see cref="RunAsync"/> has completed.
+    /// </summary>
     public async Task FinishAsync()
     {
         try
@@ -178,7 +180,8 @@ internal sealed class LinkConnection
         }
     }
 
-    /// <returns>Null, or what is wrong: the link can't be used any further.</returns>
+    /// <summary>Handles a frame.</summary>
+    /// <returns>Null on success, otherwise a protocol error that makes the link unusable.</returns>
     private string? Handle(LinkFrame frame)
     {
         string? problem = null;
@@ -212,12 +215,12 @@ internal sealed class LinkConnection
                 CompareClocks(frame.Pong);
                 break;
             default:
-                return $"A frame {frame.BodyCase} does not belong on an open link.";
+                return $"Unexpected {frame.BodyCase} frame on an open link.";
         }
         return problem;
     }
 
-    // One envelope that this version can't read is no reason to lose all the others.
+    // Skip an envelope that this version cannot read, instead of closing the link and losing the other messages.
     private void Deliver(Envelope? envelope, string? refused)
     {
         if (envelope is not null)
@@ -244,27 +247,28 @@ internal sealed class LinkConnection
 
     private static long MicrosecondsOf(DateTimeOffset time) => (time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
-    // Counts checks, not elapsed time: after a pause of this process, what has arrived meanwhile is read before the
-    // link is given up.
+    // Count checks instead of elapsed time. After a pause of this process, data that arrived in the meantime is then
+    // read before the link is declared dead.
     private void CheckLiveness()
     {
         bool wasSilent = !Exchange(ref _seen.Heard, Interlocked.Read(ref _heard));
         bool isStuck = !Exchange(ref _seen.Sending, _outbox.MessageBeingSent) && _seen.Sending != 0;
         _failedChecks = (wasSilent ? _failedChecks.Silent + 1 : 0, isStuck ? _failedChecks.Stuck + 1 : 0);
         double checksMax = ChecksPerPing * (_context.Options.DeadAfter / _context.Options.PingInterval);
-        // The pings of one side and the answers to them tell both that the other lives.
+        // One side's pings and their pongs show both sides that the other is alive.
         if (++_checks % ChecksPerPing == 0 && (_handshake.IsDialer || _failedChecks.Silent >= ChecksPerPing || _outbox.AwaitsPong))
             _outbox.Ping(number => Volatile.Write(ref _lastPing, new PingTime(number, _context.Time.GetUtcNow())));
-        // In a task of its own: the other links wait for their check on the same timer.
+        // Abort on a separate task, because the checks of the other links run on the same timer.
         if (_failedChecks.Silent >= checksMax)
-            _ = Task.Run(() => Abort($"Nothing was heard for {_context.Options.DeadAfter.TotalSeconds} s."));
+            _ = Task.Run(() => Abort($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s."));
         else if (_failedChecks.Stuck >= checksMax)
             _ = Task.Run(() => Abort($"A message could not be sent for {_context.Options.DeadAfter.TotalSeconds} s."));
     }
 
     private sealed record PingTime(long Number, DateTimeOffset Sent);
 
-    /// <returns>Whether that changed it.</returns>
+    /// <summary>Stores a new value.</summary>
+    /// <returns>Whether the value changed.</returns>
     private static bool Exchange(ref long last, long now)
     {
         bool changed = last != now;

@@ -3,19 +3,19 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>What all links of one silo share.</summary>
+/// <summary>The state that all links of one silo share.</summary>
 internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, TimeProvider time, ILogger log)
 {
     private volatile ByteString _clusterId = ByteString.Empty;
     private volatile LinkOptions _options = options;
 
     /// <summary>
-    /// Random, and new for each process. A caller with the same silo id and another process id is the silo after a
-    /// restart, or a second process that claims its id.
+    /// A random id for this process. A caller with a known silo id and another process id is either that silo after a
+    /// restart or a second process that claims its id.
     /// </summary>
     public ByteString Process { get; } = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ProcessBytes));
 
-    /// <summary>Only the secrets ever change: each handshake proves the present ones.</summary>
+    /// <summary>The current options. Only the secrets change, and each handshake uses the current secrets.</summary>
     public LinkOptions Options
     {
         get => _options;
@@ -31,11 +31,12 @@ internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, Ti
     public LogRateLimiter LogLimiter { get; } = new(options.RefusalLogInterval, time);
 
     /// <summary>
-    /// Apart from <see cref="LogLimiter"/>: callers that this silo refuses must not hide that it is refused itself.
+    /// Separate from <see cref="LogLimiter"/>, so that rejected callers cannot suppress the message that this silo
+    /// itself was rejected.
     /// </summary>
     public LogRateLimiter RefusedCallerLogLimiter { get; } = new(options.RefusalLogInterval, time);
 
-    /// <summary>Empty until the cluster has been bootstrapped.</summary>
+    /// <summary>The cluster id, which is empty until the cluster has been bootstrapped.</summary>
     public ByteString ClusterId
     {
         get => _clusterId;

@@ -1,6 +1,6 @@
 namespace Coordinator.Silo.Links;
 
-/// <summary>What went over one link, through all its connections.</summary>
+/// <summary>The traffic counters of one link, across all of its connections.</summary>
 internal sealed class LinkCounters
 {
     private long _messagesSent;
@@ -22,7 +22,7 @@ internal sealed class LinkCounters
         Interlocked.Add(ref _bytesReceived, bytes);
     }
 
-    /// <summary>A peer's message that could not be sent.</summary>
+    /// <summary>Counts a peer message that could not be sent.</summary>
     public void Dropped() => Interlocked.Increment(ref _dropped);
 
     public void ClocksCompared(TimeSpan offset) => Interlocked.Exchange(ref _clockOffset, offset.Ticks);

@@ -10,11 +10,11 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Where other silos reach this one: a listener of its own, that knows WebSockets at /v1/link and refuses all else.
+/// The dedicated listener for other silos. It accepts WebSockets at /v1/link and rejects all other requests.
 /// </summary>
 internal sealed class LinkEndpoint : IAsyncDisposable
 {
-    // Callers that have not proved anything yet, beside the links themselves.
+    // The number of unauthenticated connections that are allowed in addition to the links.
     private const int StrangersMax = 64;
 
     private readonly WebApplication _app;
@@ -52,7 +52,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
 
     public Task StartAsync(CancellationToken cancellationToken) => _app.StartAsync(cancellationToken);
 
-    /// <summary>The links have been closed: whoever is still in a handshake is cut off.</summary>
+    /// <summary>Stops listening and aborts unfinished handshakes. Call this after the links have been closed.</summary>
     public async Task StopAsync()
     {
         using CancellationTokenSource cut = new(TimeSpan.FromSeconds(1));
@@ -82,19 +82,19 @@ internal sealed class LinkEndpoint : IAsyncDisposable
     {
         if (RequestTarget.Of(http).Segments is not ["v1", "link"])
         {
-            await Problems.WriteAsync(http, ErrorCode.UnknownPath, "Only other silos have business here.");
+            await Problems.WriteAsync(http, ErrorCode.UnknownPath, "This port accepts only links from other Coordinator servers.");
             return;
         }
-        // A silo sends no Origin; a page in a browser always does.
+        // A silo sends no Origin header, but a browser always does.
         if (http.Request.Headers.Origin.Count > 0)
         {
-            await Problems.WriteAsync(http, ErrorCode.ForbiddenOrigin, "A page has no business here.");
+            await Problems.WriteAsync(http, ErrorCode.ForbiddenOrigin, "This port does not accept requests from browsers.");
             return;
         }
         if (!http.WebSockets.IsWebSocketRequest)
         {
             http.Response.Headers.Upgrade = "websocket";
-            await Problems.WriteAsync(http, ErrorCode.InvalidRequest, "This path is for WebSockets.",
+            await Problems.WriteAsync(http, ErrorCode.InvalidRequest, "This path requires a WebSocket connection.",
                 status: StatusCodes.Status426UpgradeRequired);
             return;
         }
@@ -102,7 +102,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         await AcceptAsync(socket, http.Connection.RemoteIpAddress?.ToString() ?? "an unknown address");
     }
 
-    // A reset, for what the caller still sends, would discard the verdict before the caller has read it.
+    // Closing with unread data would reset the connection, which could discard the verdict before the caller reads it.
     private static async Task DrainUntilClosedAsync(WebSocket socket, CancellationToken deadline)
     {
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, deadline);
@@ -131,7 +131,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         }
         catch (Exception e) when (LinkConnection.IsLost(e))
         {
-            // A caller that left, or took too long, before it was anybody.
+            // The caller disconnected or timed out before it authenticated.
         }
         catch (Exception e)
         {

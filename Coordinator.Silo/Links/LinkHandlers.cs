@@ -3,41 +3,55 @@ using Coordinator.Replica;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>
-/// What a silo's links tell the host. Called on the links' own threads, for one silo one at a time between its
-/// <see cref="LinkUp"/> and its <see cref="LinkLost"/>: none may block, or the link stands still.
-/// </summary>
+/// <summary>The callbacks through which a silo's links notify the host.</summary>
+/// <remarks>
+/// Callbacks run on the links' threads. For each remote silo, they run one at a time between <see cref="LinkUp"/> and
+/// <see cref="LinkLost"/>. A callback must not block, because that stalls the link.
+/// </remarks>
 public sealed record LinkHandlers
 {
-    /// <summary>A whole message of a peer on that silo, snapshots included.</summary>
+    /// <summary>
+    /// Gets the callback for a complete message, including a snapshot, from a peer on the given silo.
+    /// </summary>
     public required Action<string, Envelope> Received { get; init; }
 
-    /// <summary>Before anything is received from that silo.</summary>
+    /// <summary>
+    /// Gets the callback that runs when a link opens, before anything is received from the given silo.
+    /// </summary>
     public Action<string> LinkUp { get; init; } = _ => { };
 
     /// <summary>
-    /// At once, when its connection is closed or it is taken for dead: who follows a leader there pre-votes (rule 26).
+    /// Gets the callback that runs as soon as a connection closes or is declared dead. Followers of a leader on that
+    /// silo then start a pre-vote (rule 26).
     /// </summary>
     public Action<string> LinkLost { get; init; } = _ => { };
 
-    /// <summary>Messages to that silo were dropped, since the queue was full or there is no link.</summary>
+    /// <summary>
+    /// Gets the callback that runs when messages to the given silo were dropped because the queue was full or there is
+    /// no link.
+    /// </summary>
     public Action<string> Unreachable { get; init; } = _ => { };
 
-    /// <summary>This snapshot did not arrive: to be told to the replica that sent it.</summary>
+    /// <summary>
+    /// Gets the callback for a snapshot that was not delivered. The host must notify the replica that sent it.
+    /// </summary>
     public Action<Envelope> SnapshotFailed { get; init; } = _ => { };
 
     public Action<string, SiloFacts> FactsReceived { get; init; } = (_, _) => { };
 
-    /// <summary>
-    /// That silo, or whoever listens at its address, refused this one, or was refused by it. Only a refusal that knows
-    /// the cluster's secret is told here: with <see cref="LinkRefusal.SiloIdTaken"/> this process must not go on (rule 27).
-    /// </summary>
+    /// <summary>Gets the callback for a rejected handshake with the given silo.</summary>
+    /// <remarks>
+    /// Only rejections that are authenticated with the cluster secret are reported. After
+    /// <see cref="LinkRefusal.SiloIdTaken"/>, this process must stop (rule 27).
+    /// </remarks>
     public Action<string, LinkRefusal, string> Refused { get; init; } = (_, _, _) => { };
 
-    /// <summary>Works on a request that the silo forwarded. Runs apart from the link's reading.</summary>
+    /// <summary>
+    /// Gets the callback that processes a forwarded request. It runs independently of the link's read loop.
+    /// </summary>
     public Func<ForwardedCall, Task> Answer { get; init; } = call =>
     {
-        call.Fail(ErrorCode.UnknownPath, "This silo takes no forwarded requests.");
+        call.Fail(ErrorCode.UnknownPath, "This server does not accept forwarded requests.");
         return Task.CompletedTask;
     };
 }

@@ -3,70 +3,93 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>What a silo's links are told. Everything that waits or is taken in has a limit here.</summary>
+/// <summary>Options for a silo's links. They set a limit on every queue and on all incoming data.</summary>
 public sealed record LinkOptions
 {
-    /// <summary>A secret that can be guessed protects nothing: at least this many bytes.</summary>
+    /// <summary>The minimum length of a cluster secret, in bytes. A shorter secret could be guessed.</summary>
     public const int SecretBytesMin = 16;
 
     public required string ClusterName { get; init; }
 
     public required string SiloId { get; init; }
 
-    /// <summary>The same on all silos of the cluster. Never on the wire.</summary>
+    /// <summary>Gets the cluster secret, which must be the same on all silos. It is never transmitted.</summary>
     public required ReadOnlyMemory<byte> Secret { get; init; }
 
     /// <summary>
-    /// The secret's own bytes, where <see cref="Secret"/> is text that was made of them with a loss: silos that both have them
-    /// compare these. Empty: nothing was lost.
+    /// Gets the secret's original bytes if converting them to the text in <see cref="Secret"/> was lossy, or an empty
+    /// value otherwise. Two silos that both have these bytes compare them too.
     /// </summary>
     public ReadOnlyMemory<byte> ExactSecret { get; init; }
 
     /// <summary>
-    /// Callers may prove this one too, while a cluster moves from one secret to another. This silo never proves it first.
-    /// Empty: there is none.
+    /// Gets a second secret that callers can authenticate with during a rotation, or an empty value if there is none.
+    /// This silo never uses it to open a connection.
     /// </summary>
     public ReadOnlyMemory<byte> AcceptedSecret { get; init; }
 
     /// <inheritdoc cref="ExactSecret"/>
     public ReadOnlyMemory<byte> ExactAcceptedSecret { get; init; }
 
-    /// <summary>Where the other silos reach this one. Port 0: any free one.</summary>
+    /// <summary>Gets the endpoint on which this silo listens for other silos. Port 0 selects any free port.</summary>
     public required IPEndPoint Listen { get; init; }
 
-    /// <summary>All other silos of the cluster.</summary>
+    /// <summary>Gets all other silos of the cluster.</summary>
     public required IReadOnlyList<LinkPeer> Peers { get; init; }
 
-    /// <summary>Bytes of peers' messages that may wait on one link; and as many of forwarded requests and answers.</summary>
+    /// <summary>
+    /// Gets the maximum bytes of peer messages that can be queued on one link. The same limit applies separately to
+    /// forwarded requests and responses. The default is 64 MiB.
+    /// </summary>
     public long OutgoingBytesMax { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>Peers' messages that may wait on one link.</summary>
+    /// <summary>
+    /// Gets the maximum number of peer messages that can be queued on one link. The default is 16,384.
+    /// </summary>
     public int OutgoingMessagesMax { get; init; } = 16_384;
 
-    /// <summary>Largest message of a peer, or forwarded request or answer, without a snapshot's data.</summary>
+    /// <summary>
+    /// Gets the maximum size of a peer message, forwarded request or response, excluding snapshot data. The default is
+    /// 16 MiB.
+    /// </summary>
     public int FrameBytesMax { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>Largest snapshot's data that is sent or taken in.</summary>
+    /// <summary>Gets the maximum size of a snapshot that is sent or received. The default is 1 GiB.</summary>
     public int SnapshotBytesMax { get; init; } = 1024 * 1024 * 1024;
 
-    /// <summary>Snapshots that may wait on one link, the one under way included.</summary>
+    /// <summary>
+    /// Gets the maximum number of snapshots that can be queued on one link, including the one being sent. The default
+    /// is 16.
+    /// </summary>
     public int SnapshotsWaitingMax { get; init; } = 16;
 
-    /// <summary>Forwarded requests that are open on one link, in each direction, without those that wait for something.</summary>
+    /// <summary>
+    /// Gets the maximum number of pending forwarded requests on one link in each direction, excluding watches and
+    /// waiting acquires. The default is 4,096.
+    /// </summary>
     public int OpenRequestsMax { get; init; } = 4_096;
 
-    /// <summary>Forwarded watches and acquires that wait on one link, in each direction.</summary>
+    /// <summary>
+    /// Gets the maximum number of forwarded watches and waiting acquires on one link in each direction. The default is
+    /// 65,536.
+    /// </summary>
     public int OpenWaitsMax { get; init; } = 65_536;
 
-    /// <summary>Answers to one forwarded request that its caller has not read yet.</summary>
+    /// <summary>Gets the maximum number of unread responses to one forwarded request. The default is 64.</summary>
     public int UnreadAnswersMax { get; init; } = 64;
 
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>A link is given up when nothing has been heard, or one message has not been sent, for so long.</summary>
+    /// <summary>
+    /// Gets the time after which a link is closed if it has received nothing or a send has not completed. The default
+    /// is 3 seconds.
+    /// </summary>
     public TimeSpan DeadAfter { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>How long the holder of a silo's id has to answer when another process claims the id.</summary>
+    /// <summary>
+    /// Gets how long the connected process has to respond when another process claims its silo id. The default is 1
+    /// second.
+    /// </summary>
     public TimeSpan AliveWait { get; init; } = TimeSpan.FromSeconds(1);
 
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(5);
@@ -75,34 +98,42 @@ public sealed record LinkOptions
 
     public TimeSpan BackoffMax { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>A silo is reported unreachable once in this time at most.</summary>
+    /// <summary>
+    /// Gets the minimum interval between two reports that a silo is unreachable. The default is 100 ms.
+    /// </summary>
     public TimeSpan UnreachableInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The same refusal is logged once in this time at most.</summary>
+    /// <summary>
+    /// Gets the minimum interval between two log entries for the same rejection. The default is 1 minute.
+    /// </summary>
     public TimeSpan RefusalLogInterval { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Puts TLS on the listener.</summary>
+    /// <summary>Gets a delegate that adds TLS to the listener.</summary>
     public Action<ListenOptions>? SecureListener { get; init; }
 
-    /// <summary>What the dialer needs for addresses that begin with wss: roots to trust, a certificate of its own.</summary>
+    /// <summary>
+    /// Gets a delegate that configures outgoing wss connections, for example with trusted roots or a client
+    /// certificate.
+    /// </summary>
     public Action<SocketsHttpHandler>? SecureDialer { get; init; }
 
-    /// <exception cref="ArgumentException">An option cannot be; the message says which and why.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
     internal void Check()
     {
-        Require(ClusterName.Length > 0, "The cluster needs a name.");
-        Require(SiloId.Length > 0, "The silo needs an id.");
-        Require(Secret.Length >= SecretBytesMin, $"The cluster's secret needs {SecretBytesMin} bytes, not {Secret.Length}.");
+        Require(ClusterName.Length > 0, "The cluster name must not be empty.");
+        Require(SiloId.Length > 0, "The server id must not be empty.");
+        Require(Secret.Length >= SecretBytesMin, $"The cluster secret must have at least {SecretBytesMin} bytes, but has {Secret.Length}.");
         Require(AcceptedSecret.Length is 0 or >= SecretBytesMin,
-            $"The other secret that is accepted needs {SecretBytesMin} bytes, not {AcceptedSecret.Length}.");
+            $"The additional accepted secret must have at least {SecretBytesMin} bytes, but has {AcceptedSecret.Length}.");
         Require(Peers.All(peer => peer.SiloId.Length > 0 && peer.SiloId != SiloId),
-            $"The other silos need ids, and others than this silo's, {SiloId}.");
+            $"Each of the other servers needs an id that differs from this server's id, {SiloId}.");
         Require(Peers.Select(peer => peer.SiloId).Distinct(StringComparer.Ordinal).Count() == Peers.Count,
-            "Two of the other silos have the same id.");
+            "Two of the other servers have the same id.");
         Require(Peers.All(peer => peer.Address.IsAbsoluteUri && peer.Address.Scheme is "ws" or "wss"),
-            "A silo's link address begins with ws:// or wss://.");
-        Require(PingInterval > TimeSpan.Zero && DeadAfter > PingInterval, "DeadAfter has to be longer than PingInterval.");
-        Require(BackoffMin > TimeSpan.Zero && BackoffMax >= BackoffMin, "BackoffMax has to be at least BackoffMin.");
+            "A server's link address must begin with ws:// or wss://.");
+        Require(PingInterval > TimeSpan.Zero && DeadAfter > PingInterval, "DeadAfter must be longer than PingInterval.");
+        Require(BackoffMin > TimeSpan.Zero && BackoffMax >= BackoffMin, "BackoffMax must be at least BackoffMin.");
     }
 
     private static void Require(bool holds, string otherwise)

@@ -1,5 +1,6 @@
 namespace Coordinator.Silo.Links;
 
-/// <summary>Another silo of the cluster, as this one's configuration names it.</summary>
-/// <param name="Address">Where its link listener is reached: ws or wss, host and port.</param>
+/// <summary>Another silo of the cluster, as configured on this silo.</summary>
+/// <param name="SiloId">The other silo's id.</param>
+/// <param name="Address">The ws or wss address of its link listener.</param>
 public sealed record LinkPeer(string SiloId, Uri Address);

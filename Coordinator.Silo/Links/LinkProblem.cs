@@ -1,6 +1,6 @@
 namespace Coordinator.Silo.Links;
 
-/// <summary>Problems that a link logs at most once in an interval, beside refusals.</summary>
+/// <summary>Problems, other than rejections, that a link logs at most once per interval.</summary>
 internal enum LinkProblem
 {
     MessageTooLarge,

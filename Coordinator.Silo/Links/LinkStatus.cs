@@ -1,13 +1,22 @@
 namespace Coordinator.Silo.Links;
 
-/// <summary>How one link is, and what went over it since this process began.</summary>
-/// <param name="MessagesSent">WebSocket messages, each with many frames; the link's own control messages included.</param>
-/// <param name="PeerMessagesDropped">The queue was full, or there was no link.</param>
+/// <summary>The state of one link and its traffic since this process started.</summary>
+/// <param name="IsUp">Whether the link is connected.</param>
+/// <param name="MessagesSent">
+/// The number of WebSocket messages sent, including control messages. A message can contain many frames.
+/// </param>
+/// <param name="BytesSent">The number of bytes sent.</param>
+/// <param name="MessagesReceived">The number of WebSocket messages received.</param>
+/// <param name="BytesReceived">The number of bytes received.</param>
+/// <param name="PeerMessagesDropped">
+/// The number of peer messages dropped because the queue was full or the link was down.
+/// </param>
 public sealed record LinkStatus(
     bool IsUp, long MessagesSent, long BytesSent, long MessagesReceived, long BytesReceived, long PeerMessagesDropped)
 {
     /// <summary>
-    /// By how much the other silo's wall clock is ahead of this one's, at the least; null: not measured. One of the two measures it.
+    /// Gets the minimum amount by which the other silo's wall clock is ahead of this silo's, or <see langword="null"/>
+    /// if it has not been measured. Only one of the two silos measures it regularly.
     /// </summary>
     public TimeSpan? ClockOffset { get; init; }
 }

@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Lets what repeats be logged once in an interval. Its keys come from the configuration and from enumerations, never
-/// from the wire, so that nobody outside can make it grow.
+/// Limits a repeated log message to once per interval. The keys come from the configuration and from enums, never from
+/// the network, so remote callers cannot make the dictionary grow.
 /// </summary>
 internal sealed class LogRateLimiter(TimeSpan interval, TimeProvider time)
 {

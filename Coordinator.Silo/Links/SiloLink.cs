@@ -6,13 +6,13 @@ using Coordinator.Replica;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>
-/// This silo's link with one other, through all its connections. The silo whose id comes first opens it; the other one
-/// knocks, with the same handshake, to say that it is there. So no two connections of a pair cross, and each process is
-/// asked who it is before it is linked. Invariant: one connection at a time, and the host hears of its end before it
-/// hears of the next.
-/// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "It holds nothing unless its wait handle is used.")]
+/// <summary>This silo's link to one other silo, across all of its connections.</summary>
+/// <remarks>
+/// The silo with the lower id opens the link. The other silo announces itself with a knock, which uses the same
+/// handshake. Two connections of a pair therefore never cross, and each process is identified before it is linked.
+/// There is one connection at a time, and the host is notified of its end before the next begins.
+/// </remarks>
+[SuppressMessage("Reliability", "CA1001", Justification = "It needs no disposal unless its wait handle is used.")]
 internal sealed class SiloLink(LinkContext context, LinkPeer peer)
 {
     private readonly SemaphoreSlim _admission = new(1, 1);
@@ -27,7 +27,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
 
     public LinkStatus Status => _counters.Read(_current is not null);
 
-    /// <summary>Sends a message, or drops it and says so; never waits.</summary>
+    /// <summary>Sends a message, or drops it and notifies the host. This method never blocks.</summary>
     public void Send(Envelope envelope)
     {
         if (_current is { } connection && connection.TrySend(envelope))
@@ -43,7 +43,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         }
     }
 
-    /// <summary>Tells the other silo now, and at the beginning of each connection from now on.</summary>
+    /// <summary>Sends the facts to the other silo now and at the start of each later connection.</summary>
     public void Tell(SiloFacts facts)
     {
         lock (_telling)
@@ -59,9 +59,11 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
             : new[] { NotReached(peer.SiloId) }.ToAsyncEnumerable();
 
     public static ForwardedAnswer NotReached(string silo) =>
-        ForwardedAnswers.Failed(ErrorCode.NoQuorum, $"Silo {silo} is not reached; nothing was done.");
+        ForwardedAnswers.Failed(ErrorCode.NoQuorum, $"Server {silo} is unreachable. The request was not sent.");
 
-    /// <summary>Keeps the link open, or asks for it, until <paramref name="stopping"/>.</summary>
+    /// <summary>
+    /// Keeps the link open, or knocks so that the other silo opens it, until <paramref name="stopping"/> is canceled.
+    /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         HandshakeDialer dialer = new(context, peer);
@@ -81,7 +83,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     }
 
     /// <summary>
-    /// A caller has proved that it is the other silo: decides whether it is accepted, and runs the connection that it
+    /// Decides whether to accept a caller that has authenticated as the other silo, and runs the connection that it
     /// opens.
     /// </summary>
     public async Task AcceptAsync(
@@ -105,11 +107,12 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         await running;
     }
 
-    // While a live process holds a silo's id, a second one is refused (rule 27). A dead one's link is not waited for.
+    // A second process is rejected while a live process holds the silo id (rule 27). A dead process's link is aborted
+    // without waiting for it to time out.
     private async Task<(LinkRefusal, string)> DecideAsync(HandshakeResult handshake, CancellationToken stopping)
     {
         if (stopping.IsCancellationRequested)
-            return (LinkRefusal.SiloStopping, $"Silo {context.Options.SiloId} is stopping.");
+            return (LinkRefusal.SiloStopping, $"Server {context.Options.SiloId} is stopping.");
         if (_current is not { } holder)
             return (LinkRefusal.Accepted, "");
         bool same = holder.Process == handshake.Process;
@@ -117,10 +120,9 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         {
             return same
                 ? (LinkRefusal.Accepted, "")
-                : (LinkRefusal.SiloIdTaken, $"Another process is silo {handshake.Silo}, and has just answered silo "
-                    + $"{context.Options.SiloId}. Stop that one, or give this one an id of its own.");
+                : (LinkRefusal.SiloIdTaken, $"Another process is already running as server {handshake.Silo} and has just responded to server {context.Options.SiloId}. Stop that process, or give this server a different id.");
         }
-        holder.Abort(same ? "The other silo opens it anew." : "The other silo has been started anew.");
+        holder.Abort(same ? "The other server is reopening the link." : "The other server has restarted.");
         await holder.Ended;
         return (LinkRefusal.Accepted, "");
     }
@@ -129,7 +131,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     {
         LinkConnection connection = new(handshake, context, _counters);
         long since = context.Time.GetTimestamp();
-        // Under the lock, so that no later facts are sent before these.
+        // Hold the lock so that newer facts cannot be sent before these.
         lock (_telling)
         {
             _current = connection;
@@ -138,7 +140,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         }
         context.Log.LinkIsUp(peer.SiloId);
         context.Handlers.LinkUp(peer.SiloId);
-        string reason = "It failed in this silo.";
+        string reason = "The link failed with an internal error.";
         try
         {
             using CancellationTokenRegistration closing = stopping.UnsafeRegister(_ => connection.Close(), null);
@@ -146,7 +148,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         }
         catch (Exception e)
         {
-            // A handler's fault: logged here, since whoever waits for the connection only waits for its end.
+            // A handler threw. Log the exception here, because callers only wait for the connection to end.
             context.Log.LinkFailed(e, peer.SiloId);
         }
         _current = null;

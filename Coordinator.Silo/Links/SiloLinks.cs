@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// The links of one silo with all others of its cluster: one WebSocket for each pair carries the messages of all groups,
-/// snapshots, forwarded requests and facts. Invariant: nothing that is called here ever waits for another silo.
+/// The links from one silo to all other silos of its cluster. One WebSocket per pair carries the messages of all
+/// groups, snapshots, forwarded requests and facts. No call blocks on another silo.
 /// </summary>
 public sealed class SiloLinks : IAsyncDisposable
 {
@@ -21,7 +21,12 @@ public sealed class SiloLinks : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
-    /// <exception cref="ArgumentException">An option cannot be; the message says which and why.</exception>
+    /// <summary>Initializes a new instance of the <see cref="SiloLinks"/> class.</summary>
+    /// <param name="options">The link options.</param>
+    /// <param name="handlers">The callbacks to the host.</param>
+    /// <param name="time">The time provider.</param>
+    /// <param name="loggers">The logger factory.</param>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
     public SiloLinks(LinkOptions options, LinkHandlers handlers, TimeProvider time, ILoggerFactory loggers)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -33,12 +38,15 @@ public sealed class SiloLinks : IAsyncDisposable
         _endpoint = new LinkEndpoint(_context, _links, loggers, _stopping.Token);
     }
 
-    /// <summary>As it is after <see cref="StartAsync"/>: with the port that port 0 has become.</summary>
+    /// <summary>
+    /// Gets the bound endpoint, with the actual port if port 0 was configured. It is available after
+    /// <see cref="StartAsync"/>.
+    /// </summary>
     public IPEndPoint Address => _endpoint.Address;
 
     /// <summary>
-    /// Empty until the cluster has been bootstrapped. Silos with two different ones don't link; a link that is open already
-    /// is not asked again: see <see cref="SiloFacts.ClusterId"/>.
+    /// Gets or sets the cluster id, which is empty until the cluster has been bootstrapped. Silos with different ids do
+    /// not link. Open links are not checked again; see <see cref="SiloFacts.ClusterId"/>.
     /// </summary>
     public Guid ClusterId
     {
@@ -46,10 +54,12 @@ public sealed class SiloLinks : IAsyncDisposable
         set => _context.ClusterId = ByteString.CopyFrom(value.ToByteArray());
     }
 
-    /// <summary>For links that are opened from now on. Those that are open stay.</summary>
+    /// <summary>Replaces the secrets for new connections. Open connections are not affected.</summary>
     internal void RenewSecrets(Func<LinkOptions, LinkOptions> renew) => _context.Options = renew(_context.Options);
 
-    /// <exception cref="IOException">The address cannot be had.</exception>
+    /// <summary>Starts listening and connecting to the other silos.</summary>
+    /// <param name="cancellationToken">Cancels the start.</param>
+    /// <exception cref="IOException">The listen address is unavailable.</exception>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         await _endpoint.StartAsync(cancellationToken);
@@ -60,17 +70,19 @@ public sealed class SiloLinks : IAsyncDisposable
     public LinkStatus StatusOf(string silo) => LinkWith(silo).Status;
 
     /// <summary>
-    /// Sends a peer's message. What can't be sent is dropped and reported, on the caller's own thread, through
+    /// Sends a peer message. A message that cannot be sent is dropped and reported on the calling thread through
     /// <see cref="LinkHandlers.Unreachable"/> and <see cref="LinkHandlers.SnapshotFailed"/>.
     /// </summary>
+    /// <param name="silo">The id of the destination silo.</param>
+    /// <param name="envelope">The message.</param>
     public void Send(string silo, Envelope envelope)
     {
         ArgumentNullException.ThrowIfNull(envelope);
         LinkWith(silo).Send(envelope);
     }
 
-    /// <summary>Tells all other silos, now and at the beginning of each link from now on.</summary>
-    /// <param name="facts">Not changed by anyone any more.</param>
+    /// <summary>Sends the facts to all other silos now and at the start of each later connection.</summary>
+    /// <param name="facts">The facts, which must not be modified afterward.</param>
     public void Tell(SiloFacts facts)
     {
         ArgumentNullException.ThrowIfNull(facts);
@@ -78,24 +90,30 @@ public sealed class SiloLinks : IAsyncDisposable
             link.Tell(facts);
     }
 
-    /// <summary>
-    /// Forwards a request, once, and gives its answers as they come: the last one says so. A lost link is a failure with
-    /// an unknown outcome; a link that is not there, one with which nothing was done.
-    /// </summary>
-    /// <param name="abandoned">The caller has left: the other silo is told. What was asked for stays.</param>
+    /// <summary>Forwards a request at most once and yields its responses as they arrive.</summary>
+    /// <remarks>
+    /// If the link is lost, the request fails with an unknown outcome. If there is no link, it fails without having
+    /// been sent.
+    /// </remarks>
+    /// <param name="silo">The id of the destination silo.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="abandoned">Cancels the wait and notifies the other silo. It does not undo the request.</param>
+    /// <returns>The responses, of which the final one has <c>Last</c> set.</returns>
     public IAsyncEnumerable<ForwardedAnswer> ForwardAsync(
         string silo, ForwardedRequest request, CancellationToken abandoned) =>
         LinkWith(silo).ForwardAsync(request, abandoned);
 
-    /// <summary>As <see cref="ForwardAsync"/>, for requests with one answer.</summary>
+    /// <summary>Like <see cref="ForwardAsync"/>, for requests that have a single response.</summary>
     public async Task<ForwardedAnswer> AskAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
     {
         await foreach (ForwardedAnswer answer in ForwardAsync(silo, request, abandoned))
             return answer;
-        return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Silo {silo} ended without an answer.");
+        return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Server {silo} ended the request without a response.");
     }
 
-    /// <summary>Closes all links, so that the others know at once; what waits is sent first, if it goes quickly.</summary>
+    /// <summary>
+    /// Closes all links, so that the other silos notice immediately. Queued messages get a short time to be sent.
+    /// </summary>
     public async Task StopAsync()
     {
         await _stopping.CancelAsync();
@@ -111,8 +129,9 @@ public sealed class SiloLinks : IAsyncDisposable
     }
 
     /// <summary>
-    /// A group's member may be on a silo that is not in the configuration: its machine is gone, or this silo has not been told of it
-    /// yet. That is a silo without a link, and no reason for a peer here to stop.
+    /// Returns the link to a silo. A group member can be on a silo that is not configured, because its machine was
+    /// removed or this silo's configuration is older. Such a silo gets a link that is never up, so local peers keep
+    /// running.
     /// </summary>
     private SiloLink LinkWith(string silo) => _links.TryGetValue(silo, out SiloLink? link)
         ? link

@@ -12,7 +12,10 @@ namespace Coordinator.Silo.Orleans;
 /// </summary>
 internal static class AutomaticKeys
 {
-    /// <returns>The options to start the silo with, and its automatic keys if it uses them. The caller disposes the keys.</returns>
+    /// <summary>Applies the cluster's decision.</summary>
+    /// <returns>
+    /// The options to start the silo with, and its automatic keys if it uses them. The caller disposes the keys.
+    /// </returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<(CoordinatorOptions Options, InstanceKeys? Keys)> SecureAsync(
         NpgsqlDataSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)

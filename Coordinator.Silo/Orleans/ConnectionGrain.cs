@@ -14,10 +14,13 @@ using Orleans.Runtime;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// The silo's end of a client's connection over grain calls, in the client's own silo if possible. It is served as that
-/// of any native client. Invariants: a client that no longer asks for messages is given up, with all its open requests;
-/// and the grain never migrates, since open requests can't move with it.
+/// The silo's end of a client connection over grain calls, placed in the client's own silo if possible and served like
+/// any native connection.
 /// </summary>
+/// <remarks>
+/// A client that stops polling is disconnected, and its pending requests are abandoned. The grain never migrates,
+/// because pending requests cannot move with it.
+/// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "OnDeactivateAsync disposes of it.")]
 [Reentrant]
 [Immovable]
@@ -34,7 +37,7 @@ internal sealed class ConnectionGrain(
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly GrainCallWebSocket _socket = new();
 
-    // A silo that stops waits for all open calls of its grains: nobody may wait here for a message any more.
+    // A stopping silo waits for all pending grain calls, so polls must end when it stops.
     private readonly CancellationTokenSource _stopping =
         CancellationTokenSource.CreateLinkedTokenSource(ending.Token);
     private Task? _running;
@@ -52,7 +55,7 @@ internal sealed class ConnectionGrain(
         if (_running is { } running)
             await running.WaitAsync(cancellationToken);
         _socket.Dispose();
-        // It is linked to the silo's, which outlives the grain.
+        // This source is linked to the silo's token, which outlives the grain.
         _stopping.Dispose();
     }
 
@@ -65,13 +68,13 @@ internal sealed class ConnectionGrain(
 
     public async Task<byte[]?> ReceiveAsync(long number)
     {
-        // The client asks for it before its first message may have come.
+        // The client may poll before its first message has arrived.
         if (number != _received)
             throw Broken(number, _received);
         _polls++;
         try
         {
-            // Not cancelled when the silo stops: the connection says goodbye then, and ends.
+            // Do not cancel this when the silo stops. The connection then sends a goodbye message and closes.
             byte[]? message = await _socket.ReadForClientAsync(PollPatience, _time);
             if (message is not null)
                 _received++;
@@ -87,7 +90,7 @@ internal sealed class ConnectionGrain(
     public Task CloseAsync()
     {
         _socket.CompleteInput();
-        // It was never opened: nobody else would end the wait for a message.
+        // The connection was never opened, so nothing else would end a pending poll.
         if (_running is null)
             _socket.Abort();
         DeactivateOnIdle();
@@ -99,7 +102,7 @@ internal sealed class ConnectionGrain(
         _polledAt = _time.GetTimestamp();
         _watch = _time.CreateTimer(_ => GiveUpIfSilent(), null, SilenceMax / 4, SilenceMax / 4);
         string id = this.GetPrimaryKey().ToString();
-        // Outside the grain's scheduler and of any call's context: it runs until the connection ends.
+        // The connection outlives this call, so run it outside the grain's scheduler and the call's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         return Task.Run(() => RunAsync(id));
     }
@@ -123,7 +126,7 @@ internal sealed class ConnectionGrain(
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The silo stops, before the groups were found.
+            // The silo stopped before the cluster was bootstrapped.
         }
         catch (Exception e)
         {
@@ -135,7 +138,7 @@ internal sealed class ConnectionGrain(
         }
     }
 
-    /// <summary>A client that lives always has a call open that waits for a message; one without has died.</summary>
+    /// <summary>Closes the connection of a dead client. A live client always has a poll pending.</summary>
     private void GiveUpIfSilent()
     {
         if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > SilenceMax)
@@ -150,5 +153,5 @@ internal sealed class ConnectionGrain(
     }
 
     private static InvalidOperationException Broken(long number, long expected) =>
-        new($"Message {number} of a connection in which {expected} is the next: one was lost, or the silo was.");
+        new($"Received message {number}, but the connection expected message {expected}. A message was lost, or the silo that hosted the connection failed.");
 }

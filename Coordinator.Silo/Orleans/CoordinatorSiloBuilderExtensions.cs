@@ -9,15 +9,21 @@ using Orleans.Serialization;
 
 namespace Coordinator.Silo.Orleans;
 
-/// <summary>Adds Coordinator to an Orleans silo.</summary>
+/// <summary>Provides extension methods that add Coordinator to an Orleans silo.</summary>
 public static class CoordinatorSiloBuilderExtensions
 {
     /// <summary>
-    /// Runs peers of the groups in this silo, and serves grains and Orleans clients through grain calls. The same on every
-    /// silo that has it. <see cref="CoordinatorClient"/> is a service then, unless the application has another one. For HTTP and
-    /// native clients as well, put <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> into the application's pipeline, with
-    /// the list of <see cref="Grains.GroupGateway"/> that this makes a service.
+    /// Runs Coordinator peers in this silo and serves grains and Orleans clients through grain calls.
     /// </summary>
+    /// <remarks>
+    /// Use the same options on every silo that calls this method. It registers <see cref="CoordinatorClient"/> as a
+    /// service unless the application has already registered one. To serve HTTP and native clients too, call
+    /// <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> in the application's pipeline with the list of
+    /// <see cref="Grains.GroupGateway"/> that this method registers.
+    /// </remarks>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="options">The options of the groups.</param>
+    /// <returns>The silo builder, for chaining.</returns>
     public static ISiloBuilder UseCoordinator(this ISiloBuilder builder, OrleansGroupOptions options)
     {
         ArgumentNullException.ThrowIfNull(builder);

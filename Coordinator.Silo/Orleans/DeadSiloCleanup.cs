@@ -8,11 +8,14 @@ using Orleans.Runtime;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// Before Orleans reads the list of silos: declares those dead that are listed as active and have ended, and finds out whether this
-/// silo and those that live reach each other. A silo that starts has to reach all that are listed: after a crash of the whole
-/// cluster it would otherwise wait for minutes. Invariant: a refused connection alone ends nobody, since a firewall refuses too,
-/// and 127.0.0.1 means another machine here.
+/// Runs before Orleans reads the membership table. It declares silos dead that are listed as active but have exited,
+/// and checks that this silo and the live silos can reach each other.
 /// </summary>
+/// <remarks>
+/// A starting silo must reach all listed silos, so it would otherwise wait for minutes after a crash of the whole
+/// cluster. A failed connection alone never declares a silo dead, because a firewall can also reject connections and a
+/// listed 127.0.0.1 may belong to another machine.
+/// </remarks>
 internal sealed class DeadSiloCleanup(
     IMembershipTable table, SiloSigns signs, ILocalSiloDetails own, PreviousSilo previous, TimeProvider time, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
@@ -21,12 +24,14 @@ internal sealed class DeadSiloCleanup(
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Far longer than a process takes to end that no longer listens.</summary>
+    /// <summary>Far longer than a process takes to exit after it stops listening.</summary>
     private static readonly TimeSpan EndMax = TimeSpan.FromSeconds(5);
 
     private readonly ILogger _logger = loggers.CreateLogger("Coordinator");
 
-    /// <summary>This silo listens by then, and has not read the table yet.</summary>
+    /// <summary>
+    /// Subscribes at a stage in which this silo is listening but has not read the membership table yet.
+    /// </summary>
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
         nameof(DeadSiloCleanup), ServiceLifecycleStage.RuntimeServices, DeclareAsync, _ => Task.CompletedTask);
 
@@ -42,13 +47,14 @@ internal sealed class DeadSiloCleanup(
         bool areDeclared = true;
         foreach (SiloAddress dead in active.Zip(isDead).Where(silo => silo.Second).Select(silo => silo.First))
             areDeclared &= await DeclareAsync(dead, cancellationToken);
-        // Whoever dies before leaves the same to the next.
+        // Record this silo only after the cleanup, so that the next start repeats the cleanup if this process dies
+        // first.
         if (areDeclared)
             previous.Replace(own.SiloAddress);
     }
 
-    /// <summary>Others may change the table at the same time: whoever finds it changed reads it again.</summary>
-    /// <returns>False: others were quicker each time.</returns>
+    /// <summary>Marks a silo as dead, and retries if another silo changes the table concurrently.</summary>
+    /// <returns>False if every attempt conflicted.</returns>
     private async Task<bool> DeclareAsync(SiloAddress dead, CancellationToken cancellationToken)
     {
         for (int attempt = 0; attempt < Attempts; attempt++)
@@ -67,21 +73,26 @@ internal sealed class DeadSiloCleanup(
         return false;
     }
 
-    /// <summary>Watches a silo that refuses connections, until it is certain what it is.</summary>
-    /// <returns>False: it is reached, or silent, which Orleans finds out itself; or it is no member any more.</returns>
-    /// <exception cref="StartupException">It lives, and they don't reach each other.</exception>
+    /// <summary>Monitors a silo that rejects connections until its state is certain.</summary>
+    /// <returns>
+    /// True if the silo is dead. False if it is reachable, is unresponsive (which Orleans detects) or is no longer a
+    /// member.
+    /// </returns>
+    /// <exception cref="StartupException">
+    /// The silo is alive, but one of the two silos cannot reach the other.
+    /// </exception>
     private async Task<bool> IsDeadAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
         for (long startedAt = time.GetTimestamp(); ; await Task.Delay(LookInterval, time, cancellationToken))
         {
             if (signs.HasEnded(silo) == true)
                 return true;
-            // Where this silo listens, it would reach itself.
+            // Do not probe this silo's own endpoint, because the probe would reach this silo.
             if (!silo.Endpoint.Equals(own.SiloAddress.Endpoint) && !await SiloEndpoint.IsDesertedAsync(silo.Endpoint, cancellationToken))
             {
                 if (IsReachedBy(silo))
                     return false;
-                // One that is only listed, as in a copy of another cluster's database, keeps nobody out.
+                // A silo that is merely listed, as in a copy of another cluster's database, must not block the start.
                 if (signs.Lives(silo))
                     throw NotReached(own.SiloAddress, silo);
             }
@@ -98,16 +109,17 @@ internal sealed class DeadSiloCleanup(
         }
     }
 
-    /// <summary>A silo on another machine does not reach a loopback address of this one. Who names no process may be on this one.</summary>
+    /// <summary>
+    /// Returns whether the other silo can reach this silo, which a silo on another machine cannot do at a loopback
+    /// address. A silo without process information may be on this machine.
+    /// </summary>
     private bool IsReachedBy(SiloAddress silo) => !IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address)
         || IPAddress.IsLoopback(silo.Endpoint.Address) || !signs.IsElsewhere(silo);
 
     private static StartupException NotReached(SiloAddress silo, SiloAddress by) => new(
         ExitCode.AddressUnavailable,
-        $"Silo {silo.Endpoint} and silo {by.Endpoint} are to be one cluster, and the second does not reach the first"
+        $"Servers {silo.Endpoint} and {by.Endpoint} belong to the same cluster, but the second cannot reach the first"
         + (IPAddress.IsLoopback(silo.Endpoint.Address)
-            ? ": only its own machine does at that address. Start it with one that the others reach: --listen http://ADDRESS:PORT, or "
-              + "Coordinator:Orleans:Endpoint."
-            : ", which lives: a firewall may refuse the connection, or another machine has the same address. Open the port, or start it "
-              + "with an address that the others reach (Coordinator:Orleans:Endpoint)."));
+            ? ". A loopback address is reachable only from its own machine. Start the first server with an address that the other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
+            : ", although the first is running. A firewall may block the connection, or another machine may have the same address. Open the port, or start the first server with an address that the other servers can reach (Coordinator:Orleans:Endpoint)."));
 }

@@ -9,7 +9,7 @@ namespace Coordinator.Silo.Orleans;
 /// </summary>
 internal static class FailedSiloStart
 {
-    /// <summary>How long the silo may take to record its end in the membership table.</summary>
+    /// <summary>How long the silo can take to record its shutdown in the membership table.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Call this method only after the start has ended.</summary>

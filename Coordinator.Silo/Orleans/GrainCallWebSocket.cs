@@ -4,8 +4,8 @@ using System.Threading.Channels;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// A WebSocket over grain calls: the silo's end of a client's connection inside an Orleans cluster. Invariant: few
-/// messages wait in either direction; a sender that is faster than its reader has to wait, as on a network.
+/// A WebSocket over grain calls, which is the silo's end of a client connection inside an Orleans cluster. Only a few
+/// messages are buffered in each direction, so a fast sender gets backpressure as on a network.
 /// </summary>
 internal sealed class GrainCallWebSocket : WebSocket
 {
@@ -26,19 +26,19 @@ internal sealed class GrainCallWebSocket : WebSocket
         _isAborted ? WebSocketState.Aborted : _isClosed ? WebSocketState.CloseSent : WebSocketState.Open;
 
     /// <summary>Passes a message from the client to the silo.</summary>
-    /// <exception cref="ChannelClosedException">The connection is over.</exception>
+    /// <exception cref="ChannelClosedException">The connection is closed.</exception>
     public ValueTask WriteFromClientAsync(byte[] message) => _toSilo.Writer.WriteAsync(message);
 
-    /// <summary>The client sends no more.</summary>
+    /// <summary>Signals that the client will send no more messages.</summary>
     public void CompleteInput() => _toSilo.Writer.TryComplete();
 
-    /// <summary>The next message from the silo to the client.</summary>
-    /// <returns>Null: nothing within the time. Empty: there will be nothing more.</returns>
+    /// <summary>Reads the next message from the silo to the client.</summary>
+    /// <returns>The message, null on timeout, or an empty array if the connection is closed.</returns>
     public async Task<byte[]?> ReadForClientAsync(TimeSpan patience, TimeProvider time)
     {
         try
         {
-            // Only the wait may end early: a read that went on would take a message that nobody gets.
+            // Apply the timeout to the wait, not to a read. An abandoned read would consume a message and lose it.
             return await _toClient.Reader.WaitToReadAsync().AsTask().WaitAsync(patience, time)
                 && _toClient.Reader.TryRead(out byte[]? message) ? message : [];
         }
@@ -89,7 +89,7 @@ internal sealed class GrainCallWebSocket : WebSocket
         {
             byte[] message = await _toSilo.Reader.ReadAsync(cancellationToken);
             if (message.Length > buffer.Count)
-                throw new WebSocketException(WebSocketError.InvalidMessageType, "The message is longer than any may be.");
+                throw new WebSocketException(WebSocketError.InvalidMessageType, "The message exceeds the maximum message size.");
             message.CopyTo(buffer.AsSpan());
             return new WebSocketReceiveResult(message.Length, WebSocketMessageType.Binary, endOfMessage: true);
         }

@@ -5,13 +5,14 @@ using Orleans.Runtime;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// Ends the session of the silo's own grains when the silo stops: after the last of them, and while it can still reach
-/// the cluster. What they held is free at once, not only when the session has expired.
+/// Closes the session of the silo's grains during shutdown, after the last grain has deactivated and while the cluster
+/// is still reachable. Their locks are then released immediately instead of at session expiry.
 /// </summary>
 internal sealed class GrainsSessionCloser(
     IServiceProvider services, ISiloStatusOracle silos, SiloEnding ending) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // Grains use the first, the application's other services the second. Resolved late: both are made with the silo.
+    // Grains use the first factory, and the application's other services use the second. Both are resolved lazily
+    // because they are created with the silo.
     private IEnumerable<IGrainFactory> Factories =>
         [services.GetRequiredService<IGrainFactory>(), services.GetRequiredService<IClusterClient>()];
 
@@ -31,7 +32,10 @@ internal sealed class GrainsSessionCloser(
         lifecycle.Subscribe(nameof(GrainsSessionCloser) + ".Drain", ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ => DrainAsync());
     }
 
-    /// <summary>Also where there are other silos, which could take a late call: they may stop at the same time.</summary>
+    /// <summary>
+    /// Drains the clients. This is needed even if other silos could handle a late call, because they may be stopping
+    /// too.
+    /// </summary>
     private async Task DrainAsync()
     {
         await ending.BeginAsync();
@@ -39,8 +43,8 @@ internal sealed class GrainsSessionCloser(
     }
 
     /// <summary>
-    /// Connections here end when the silo begins to stop. A new one would be placed here again until the other silos know that
-    /// this one stops.
+    /// Returns whether a new connection can succeed. Local connections close when the silo begins to stop, and a new
+    /// one would be placed here again until the other silos know about the shutdown.
     /// </summary>
     private bool ReachesOthers() => !ending.Token.IsCancellationRequested || (silos.CurrentStatus != SiloStatus.Active && !IsAlone);
 }

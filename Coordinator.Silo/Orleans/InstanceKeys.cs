@@ -17,10 +17,13 @@ using Orleans.Connections.Security;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// Encrypts what instances say to each other, with nothing to set up: each makes a key pair at its start, and lists the hash of its
-/// certificate in the database. Invariant: a connection is made only with who has the key of a listed certificate. So who may write that table
-/// belongs to the cluster; to read it, or a backup of it, gives nothing.
+/// Encrypts traffic between instances without any setup. Each instance generates a key pair at startup and registers
+/// its certificate's hash in the database.
 /// </summary>
+/// <remarks>
+/// Connections are made only with holders of a registered certificate's key. Write access to that table therefore
+/// implies cluster membership, but reading the table or a backup of it grants nothing.
+/// </remarks>
 internal sealed class InstanceKeys : IAsyncDisposable
 {
     private const string HostName = "instance";
@@ -45,8 +48,9 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     internal X509Certificate2 Own => _own;
 
+    /// <summary>Generates and registers this instance's key.</summary>
     /// <param name="application">The source of the credentials, or null to use the connection string.</param>
-    /// <exception cref="NpgsqlException">The database cannot be used now.</exception>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<InstanceKeys> OpenAsync(
         string connectionString, NpgsqlDataSource? application, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -81,8 +85,13 @@ internal sealed class InstanceKeys : IAsyncDisposable
         connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(tls));
     }
 
-    /// <summary>Whether another instance answers there, or this one: not a proxy that lets everybody connect.</summary>
-    /// <exception cref="NpgsqlException">Somebody answers, and the database doesn't tell who that is.</exception>
+    /// <summary>
+    /// Returns whether an instance, possibly this one, responds at the endpoint. A proxy that accepts every connection
+    /// does not count.
+    /// </summary>
+    /// <exception cref="NpgsqlException">
+    /// The endpoint responded, but the database is unavailable to identify it.
+    /// </exception>
     public async Task<bool> AnswersAsync(IPEndPoint place, CancellationToken stopping)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
@@ -98,7 +107,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
                 {
                     TargetHost = HostName,
                     ClientCertificates = [_own],
-                    // The database is asked later: neither its faults nor its slowness are the other one's.
+                    // Query the database later, so that its failures and delays are not attributed to the remote
+                    // endpoint.
                     RemoteCertificateValidationCallback = (_, remote, _, _) =>
                     {
                         answered = remote is null ? null : SHA256.HashData(remote.GetRawCertData());
@@ -109,12 +119,12 @@ internal sealed class InstanceKeys : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or IOException or AuthenticationException || !stopping.IsCancellationRequested)
         {
-            // It may have answered all the same.
+            // The endpoint may have presented a certificate before the failure.
         }
         return answered is not null && (answered.AsSpan().SequenceEqual(HashOf(_own)) || IsListed(answered));
     }
 
-    /// <summary>Nobody uses the key any more.</summary>
+    /// <summary>Unregisters the key, which must no longer be in use.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -127,7 +137,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
-            // It is deleted a week later: the key itself is gone with this process.
+            // The row is deleted after a week. It is harmless, because the private key disappears with this process.
         }
         await _database.DisposeAsync();
         _own.Dispose();
@@ -144,7 +154,10 @@ internal sealed class InstanceKeys : IAsyncDisposable
         inbound.UseServerTls(tls);
     }
 
-    /// <summary>Others look whether somebody listens here: that is no failed handshake.</summary>
+    /// <summary>
+    /// Returns whether the connection sends any data. Other instances probe this port, which must not be logged as a
+    /// failed handshake.
+    /// </summary>
     private static async Task<bool> SaysSomethingAsync(ConnectionContext connection)
     {
         try
@@ -165,7 +178,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
         CertificateRequest request = new("CN=instance", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
         using X509Certificate2 made = request.CreateSelfSigned(now - Life, now + Life);
-        // Windows' TLS takes no key that is in memory alone.
+        // TLS on Windows cannot use an ephemeral key.
         return X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null);
     }
 
@@ -173,7 +186,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     private static async Task ListAsync(NpgsqlDataSource database, X509Certificate2 own, CancellationToken cancellationToken)
     {
-        // Those of instances that were killed go a week later.
+        // Also delete the keys of killed instances after a week.
         await using NpgsqlCommand list = database.CreateCommand(
             """
             WITH old AS (DELETE FROM instance_key WHERE seen_at < now() - interval '7 days' AND hash <> $1)
@@ -183,7 +196,10 @@ internal sealed class InstanceKeys : IAsyncDisposable
         await list.ExecuteNonQueryAsync(cancellationToken);
     }
 
-    /// <summary>TLS wants its answer at once. Connections between instances begin seldom.</summary>
+    /// <summary>
+    /// Returns whether the certificate is registered. The query is synchronous because TLS validation is, and new
+    /// connections between instances are rare.
+    /// </summary>
     internal bool IsListed(X509Certificate2 remote) => IsListed(HashOf(remote));
 
     private bool IsListed(byte[] hash)
@@ -214,7 +230,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
             }
             catch (Exception e) when (DatabaseConnections.IsFault(e))
             {
-                // An hour later is as good.
+                // The next hourly renewal is sufficient.
             }
         }
     }

@@ -4,65 +4,81 @@ using Orleans.Configuration;
 
 namespace Coordinator.Silo.Orleans;
 
-/// <summary>The Orleans host's part of the options.</summary>
+/// <summary>The options of the Orleans host.</summary>
 internal sealed record OrleansOptions
 {
-    /// <summary>Silos of another one are not of this cluster.</summary>
+    /// <summary>The Orleans cluster id. Silos with another id belong to another cluster.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>Stays the same when the cluster's id changes.</summary>
+    /// <summary>The Orleans service id, which stays the same when the cluster id changes.</summary>
     public required string ServiceId { get; init; }
 
     public required string SiloName { get; init; }
 
-    /// <summary>An application's own, as whose connections this silo's log in; null: the connection string says how.</summary>
+    /// <summary>
+    /// The application's data source, whose credentials this silo's connections use, or null to use the connection
+    /// string.
+    /// </summary>
     public NpgsqlDataSource? DataSource { get; init; }
 
-    /// <summary>A peer that is alone begins anew by itself when its database has perhaps lost something.</summary>
+    /// <summary>Whether a single peer recovers automatically when its database may have lost data.</summary>
     public bool RenewsStorage { get; init; }
 
-    /// <summary>Where the other silos, and Orleans clients, reach this one; null: where its own clients do.</summary>
+    /// <summary>
+    /// The address at which other silos and Orleans clients reach this silo, or null to use the client address.
+    /// </summary>
     public required IPAddress? Address { get; init; }
 
-    /// <summary>It listens at all of the machine's addresses: the one that the others know may be a router's.</summary>
+    /// <summary>
+    /// Whether to listen on all of the machine's addresses, because the advertised address may belong to a router.
+    /// </summary>
     public bool ListensEverywhere { get; init; }
 
-    /// <summary>Where the search for a free port begins.</summary>
+    /// <summary>The port at which the search for a free silo port begins.</summary>
     public int FirstPort { get; init; } = SiloPorts.FirstSilo;
 
-    /// <summary>Whether Orleans clients are served.</summary>
+    /// <summary>Whether the silo serves Orleans clients.</summary>
     public bool HasGateway { get; init; } = true;
 
-    /// <summary>For the other silos; 0: any free one, the same again at the next start.</summary>
+    /// <summary>The port for other silos. 0 selects a free port, which is reused at the next start.</summary>
     public required int SiloPort { get; init; }
 
-    /// <summary>Where clients reach this silo, which others tell them; null: where it listens.</summary>
+    /// <summary>The client URL that other silos publish for this silo, or null to use the listen address.</summary>
     public Uri? Url { get; init; }
 
-    /// <summary>For Orleans clients; 0: any free one, the same again at the next start.</summary>
+    /// <summary>The port for Orleans clients. 0 selects a free port, which is reused at the next start.</summary>
     public required int GatewayPort { get; init; }
 
-    /// <summary>Of the connections with other silos and with Orleans clients.</summary>
+    /// <summary>The TLS mode for connections with other silos and Orleans clients.</summary>
     public OrleansTlsMode Tls { get; init; }
 
-    /// <summary>What encrypts them in the place of certificates of an authority; null: nothing else does.</summary>
+    /// <summary>
+    /// Secures those connections without a certificate authority, or null if no such mechanism is used.
+    /// </summary>
     public Action<SiloConnectionOptions>? Secure { get; init; }
 
-    /// <summary>PEM: who signs the certificates of the silos, and of Orleans clients; null: nobody does.</summary>
+    /// <summary>
+    /// The PEM file of the authority that signs the certificates of silos and Orleans clients, or null if there is
+    /// none.
+    /// </summary>
     public string? CertificateAuthority { get; init; }
 
-    /// <summary>A silo's certificate, or an Orleans client's, has to be for one of them; empty: for any name.</summary>
+    /// <summary>
+    /// The certificate of a silo or Orleans client must match one of these names. If empty, any name is accepted.
+    /// </summary>
     public IReadOnlyList<string> CertificateNames { get; init; } = [];
 
-    /// <summary>Peers are spread over zones, too; null: not told.</summary>
+    /// <summary>This silo's zone, or null if it has none. Peers are spread across zones.</summary>
     public required string? Zone { get; init; }
 
-    /// <summary>Databases for the peers, by name; empty: all share the silo's.</summary>
+    /// <summary>The peers' databases by name. If empty, all peers share the silo's database.</summary>
     public required IReadOnlyDictionary<string, string> Databases { get; init; }
 
-    /// <summary>Private PostgreSQL servers on this machine for so many peers, one each, beside the silos' own; 0: none.</summary>
+    /// <summary>
+    /// The number of additional private PostgreSQL servers on this machine, one per peer, or 0 for none.
+    /// </summary>
     public required int PrivateDatabases { get; init; }
 
-    /// <summary>How long a peer has to be lost until it is replaced by itself; null: it is not.</summary>
+    /// <summary>The delay after which a lost peer is replaced automatically, or null to never replace it.</summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 }

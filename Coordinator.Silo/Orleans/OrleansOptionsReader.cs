@@ -8,13 +8,19 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Orleans;
 
-/// <summary>Reads Coordinator:Orleans, and gathers what is wrong with it.</summary>
+/// <summary>Reads and validates the Coordinator:Orleans section.</summary>
 internal static class OrleansOptionsReader
 {
-    private const string EndpointAllowed = "ADDRESS or ADDRESS:PORT, where the other silos reach this one: an IP address";
+    private const string EndpointAllowed = "ADDRESS or ADDRESS:PORT, where ADDRESS is the IP address at which other servers reach this server";
 
-    /// <param name="certificate">Its folder may have the authority too, as the command "certificates" makes it.</param>
-    /// <param name="isGuarded">Other machines reach the silo, and clients are asked who they are: then silos are, unless it is said otherwise.</param>
+    /// <summary>Reads the options.</summary>
+    /// <param name="certificate">
+    /// The server certificate. Its folder may also contain the authority, as the "certificates" command creates it.
+    /// </param>
+    /// <param name="isGuarded">
+    /// Whether other machines can reach the silo and clients must authenticate. If so, silos must authenticate by
+    /// default too.
+    /// </param>
     public static OrleansOptions Read(SettingReader settings, CertificateOptions? certificate, bool isGuarded)
     {
         IPEndPoint? endpoint = settings.OptionalText("Orleans:Endpoint") is null
@@ -25,11 +31,10 @@ internal static class OrleansOptionsReader
         if (privateDatabases > 0 && databases.Count > 0)
         {
             settings.AddProblem(
-                "Coordinator:Orleans:PrivateDatabases and Coordinator:Orleans:Databases are both given: the peers' databases are "
-                + "private ones on this machine, or the ones that are named.");
+                "Coordinator:Orleans:PrivateDatabases and Coordinator:Orleans:Databases are both set. The peers use either private databases on this machine or the named databases, so remove one of the options.");
         }
         if (privateDatabases != 0 && privateDatabases % 2 == 0)
-            settings.AddProblem($"Coordinator:Orleans:PrivateDatabases is {privateDatabases}: allowed is an odd number, one for each peer.");
+            settings.AddProblem($"Coordinator:Orleans:PrivateDatabases is {privateDatabases}: expected an odd number, with one database per peer.");
         return new()
         {
             ClusterId = settings.ExactName("Orleans:ClusterId", "coordinator"),
@@ -53,8 +58,8 @@ internal static class OrleansOptionsReader
     {
         IReadOnlyList<string> names = settings.List("Orleans:CertificateNames");
         if (names.FirstOrDefault(name => Uri.CheckHostName(name) is not (UriHostNameType.Dns or UriHostNameType.IPv4 or UriHostNameType.IPv6)) is { } wrong)
-            settings.AddProblem($"Coordinator:Orleans:CertificateNames has \"{wrong}\": allowed are host names and addresses, each as a whole.");
-        // So that options are equal where nothing is listed.
+            settings.AddProblem($"Coordinator:Orleans:CertificateNames contains \"{wrong}\": expected a complete host name or IP address.");
+        // Use the shared empty list, so that options without names compare equal.
         return names.Count == 0 ? [] : names;
     }
 
@@ -63,7 +68,7 @@ internal static class OrleansOptionsReader
         : settings.Read(
             "Orleans:Url", ListenAddress.Default,
             text => Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" && url.AbsolutePath == "/" ? url : null,
-            "http://NAME:PORT or https://NAME:PORT, where clients reach this silo");
+            "http://NAME:PORT or https://NAME:PORT (the address at which clients reach this server)");
 
     private static string? AuthorityBeside(CertificateOptions? certificate) =>
         certificate is not null && Path.Combine(Path.GetDirectoryName(certificate.File)!, CertificatesCommand.Authority) is var file

@@ -10,29 +10,34 @@ using Orleans.Connections.Security;
 
 namespace Coordinator.Silo.Orleans;
 
-/// <summary>How silos of an Orleans cluster talk to each other, and with Orleans clients. A cluster that runs moves from one to the next.</summary>
+/// <summary>
+/// How silos use TLS with each other and with Orleans clients. A running cluster migrates through the modes in order.
+/// </summary>
 internal enum OrleansTlsMode
 {
-    /// <summary>Without TLS.</summary>
+    /// <summary>TLS is not used.</summary>
     None,
 
-    /// <summary>Others may call with TLS; this silo calls without.</summary>
+    /// <summary>Incoming connections can use TLS. Outgoing connections do not.</summary>
     Accept,
 
-    /// <summary>This silo calls with TLS; others may still call without.</summary>
+    /// <summary>Outgoing connections use TLS. Incoming connections without TLS are still accepted.</summary>
     Prefer,
 
-    /// <summary>With TLS alone.</summary>
+    /// <summary>All connections use TLS.</summary>
     Require,
 }
 
 /// <summary>
-/// TLS for an Orleans silo's connections, in both directions with a certificate of one authority: who has none is no silo and no
-/// client. Orleans itself knows only connections with TLS or without, so a cluster would have to stop to change over.
+/// Configures mutual TLS for an Orleans silo, so that silos and clients need a certificate from one authority. It adds
+/// mixed modes, because with Orleans' all-or-nothing TLS a cluster would have to stop to migrate.
 /// </summary>
 internal static class OrleansTls
 {
-    /// <summary>Whether it is of one that <see cref="CertificatesCommand"/> has made, which signs nothing else. Also while it can't be read.</summary>
+    /// <summary>
+    /// Returns whether the authority was created by <see cref="CertificatesCommand"/> and therefore signs nothing else.
+    /// Also returns true if the file cannot be read.
+    /// </summary>
     public static bool IsForSilosAlone(string authority)
     {
         try
@@ -45,19 +50,23 @@ internal static class OrleansTls
         }
     }
 
-    /// <param name="authority">PEM: who signs the certificates of silos and Orleans clients. Read anew for each connection.</param>
-    /// <param name="names">A certificate has to be for one of them; empty: for any name.</param>
+    /// <summary>Configures the connections.</summary>
+    /// <param name="authority">
+    /// The PEM file of the authority for silos and Orleans clients, which is read again for each connection.
+    /// </param>
+    /// <param name="names">A certificate must match one of these names. If empty, any name is accepted.</param>
     public static void Use(
         SiloConnectionOptions connections, OrleansTlsMode mode, ServerCertificate certificate, string authority, IReadOnlyList<string> names)
     {
         TlsOptions tls = new()
         {
-            // Orleans wants one, and looks at its purposes. What is shown is set below.
+            // Orleans requires a selector and checks the certificate's key usage. The certificate that is presented is
+            // set below.
             LocalServerCertificateSelector = (_, _) => certificate.Current.TargetCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
             ClientCertificateMode = RemoteCertificateMode.AllowCertificate,
-            // Silos are found by their addresses, in a table that they share: who has signed a certificate counts, and not that it is for
-            // the address. The authority may sign certificates of clients too, which are for clients alone.
+            // Silos find each other by address in a shared table, so validate the issuer instead of the address.
+            // Require server usage, because the authority may also sign client-only certificates.
             RemoteCertificateValidation = (remote, chain, _) =>
                 TrustedAuthority.HasSigned(authority, remote, chain, TrustedAuthority.ForServers)
                 && (names.Count == 0 || names.Any(name => remote.MatchesHostname(name))),
@@ -71,7 +80,10 @@ internal static class OrleansTls
             connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(tls));
     }
 
-    /// <summary>With those of the authorities in between, which the other silo may not have: a selector can't give them.</summary>
+    /// <summary>
+    /// Presents the certificate with its intermediates, which the other silo may not have and a selector cannot
+    /// provide.
+    /// </summary>
     private static void Show(ServerCertificate certificate, SslServerAuthenticationOptions server)
     {
         server.ServerCertificateSelectionCallback = null;

@@ -6,17 +6,19 @@ using Orleans.Runtime;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// The silo that ran with this data folder before. A folder has one silo at a time: so that one has ended, whoever listens at its
-/// port by now.
+/// Records which silo last used this data folder. Only one silo can use a folder at a time, so that silo has exited,
+/// even if another process now listens on its port.
 /// </summary>
 internal sealed class PreviousSilo(string dataFolder)
 {
     private readonly string _file = Path.Combine(dataFolder, "orleans.silo");
 
-    /// <summary>A copy of the folder has another one, and the silo of the first may still run.</summary>
+    /// <summary>
+    /// Identifies the folder. A copy has a different value, because the original's silo may still be running.
+    /// </summary>
     private string FolderMark => FolderLock.MarkOf(dataFolder);
 
-    /// <summary>Null: there was none on this machine.</summary>
+    /// <summary>Returns the previous silo's address, or null if there was none on this machine.</summary>
     public SiloAddress? Find(SiloAddress own) =>
         File.Exists(_file) && File.ReadAllText(_file).Split('\n') is [var endpoint, var generation, var mark, ..] && mark == FolderMark
         && IPEndPoint.TryParse(endpoint, out IPEndPoint? at) && at.Address.Equals(own.Endpoint.Address)

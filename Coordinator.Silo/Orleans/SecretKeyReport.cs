@@ -7,7 +7,10 @@ using Orleans.Runtime;
 
 namespace Coordinator.Silo.Orleans;
 
-/// <summary>Lets the other silos know which key this one encrypts secret values with, before it tells them anything.</summary>
+/// <summary>
+/// Sets the id of this silo's encryption key before the silo publishes anything, so that its first report to the other
+/// silos includes the id.
+/// </summary>
 internal sealed class SecretKeyReport(OrleansGroups groups, IOptions<HttpInterfaceOptions> options) : ILifecycleParticipant<ISiloLifecycle>
 {
     public void Participate(ISiloLifecycle lifecycle) => groups.SecretKey = SecretKey.IdOfFirst(options.Value.SecretKeys);

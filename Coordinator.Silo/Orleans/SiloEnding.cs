@@ -4,8 +4,8 @@ using Orleans.Runtime;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// Tells when the silo begins to stop, which is not when the application does: services that end before the silo still give back what they hold,
-/// and say how their work has ended.
+/// Signals when the silo begins to stop. That is later than the application's stop, so that services that stop before
+/// the silo can still release their locks and report their results.
 /// </summary>
 internal sealed class SiloEnding : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -15,7 +15,7 @@ internal sealed class SiloEnding : ILifecycleParticipant<ISiloLifecycle>, IDispo
 
     public CancellationToken Token { get; }
 
-    // Before grains are ended: the silo waits for their open calls.
+    // Signal before grains are deactivated, because the silo waits for their pending calls.
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
         nameof(SiloEnding), ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ => BeginAsync());
 

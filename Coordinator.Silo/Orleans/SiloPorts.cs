@@ -7,11 +7,13 @@ using Orleans.Runtime;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// The two ports at which other silos and Orleans clients reach this one. Free ones are found at the first start and kept in
-/// the data folder, so that a firewall's rules and a client's list of gateways go on fitting. Invariants: what an option names
-/// is never exchanged for something else; and silos that start together choose one after the other, each when the one before
-/// listens, since Orleans' sockets would share a port without an error.
+/// Chooses the ports for other silos and for Orleans clients. Free ports are found at the first start and saved in the
+/// data folder, so that firewall rules and gateway lists stay valid.
 /// </summary>
+/// <remarks>
+/// A configured port is never replaced. Silos that start together choose in turn, each after the previous silo is
+/// listening, because Orleans' sockets would share a port without an error.
+/// </remarks>
 internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
 {
     private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(10);
@@ -44,17 +46,18 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
 
     public int Gateway { get; private set; }
 
-    /// <param name="silo">0: any free one.</param>
-    /// <param name="gateway">0: any free one.</param>
-    /// <param name="first">Where the search for a silo's port begins, if it had none before.</param>
+    /// <summary>Chooses the ports.</summary>
+    /// <param name="silo">The silo port, or 0 for any free port.</param>
+    /// <param name="gateway">The gateway port, or 0 for any free port.</param>
+    /// <param name="first">The start of the search for a silo port if none was saved.</param>
     public static async Task<SiloPorts> ChooseAsync(
         string dataFolder, IPAddress address, int silo, int gateway, CancellationToken cancellationToken, int first = FirstSilo) =>
         new(dataFolder, address, silo, gateway, first, silo != 0 && gateway != 0 ? null : await TakeTurnAsync(cancellationToken));
 
-    /// <summary>For a silo that is never started.</summary>
+    /// <summary>Returns placeholder ports for a silo that is never started.</summary>
     public static SiloPorts None(string dataFolder) => new(dataFolder, IPAddress.Loopback, 1, 1, FirstSilo, turn: null);
 
-    /// <summary>As soon as the silo listens at its ports.</summary>
+    /// <summary>Saves the ports as soon as the silo is listening on them.</summary>
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
         nameof(SiloPorts), ServiceLifecycleStage.RuntimeInitialize,
         _ =>
@@ -64,8 +67,8 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         },
         _ => Task.CompletedTask);
 
-    /// <summary>Another program was quicker: takes the next free ones.</summary>
-    /// <returns>Whether there are others: not for those that options name.</returns>
+    /// <summary>Selects the next free ports after another program took the chosen ones.</summary>
+    /// <returns>False if a configured port is the cause, because it cannot be replaced.</returns>
     public bool TryOthers()
     {
         bool isTaken = (_isSiloGiven && !ListenAddress.IsFree(new IPEndPoint(_address, Silo)))
@@ -79,17 +82,21 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         return true;
     }
 
-    /// <summary>The silo listens there: the next start takes them again.</summary>
+    /// <summary>Saves the ports that the silo listens on, so that the next start reuses them.</summary>
     public void Keep()
     {
         File.WriteAllText(_file, string.Create(CultureInfo.InvariantCulture, $"{Silo} {Gateway}\n"));
         EndTurn();
     }
 
-    /// <summary>Lets the next silo choose its ports: this one listens, or does not start.</summary>
+    /// <summary>
+    /// Lets the next silo choose its ports. Call this when this silo is listening or has failed to start.
+    /// </summary>
     public void EndTurn() => Interlocked.Exchange(ref _turn, null)?.Dispose();
 
-    /// <summary>Null: nobody knows whose turn it is, or the one before takes too long.</summary>
+    /// <summary>
+    /// Takes the lock file that serializes port selection. Returns null if the file is unusable or the wait times out.
+    /// </summary>
     private static async Task<FileStream?> TakeTurnAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -101,7 +108,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // Read-only, as in a container, or another user's.
+            // The temporary folder is read-only, as in a container, or the file belongs to another user.
             return null;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)

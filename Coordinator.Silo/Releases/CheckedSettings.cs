@@ -8,29 +8,36 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Releases;
 
 /// <summary>
-/// Asks the instances that would run with a plain change of settings before it is proposed, for the prefixes that the operator names. Where no instance runs the change is
-/// as good as any.
+/// Has application instances validate a direct settings change before it is proposed, for the prefixes that the
+/// operator configures. If no instance is running, the change is accepted.
 /// </summary>
 internal static class CheckedSettings
 {
-    /// <summary>After two and a half seconds of silence a client takes the silo for gone, and begins anew at another one.</summary>
+    /// <summary>
+    /// The time limit for a check. After 2.5 s without a response, a client considers the silo unavailable and retries
+    /// on another silo.
+    /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
-    /// <summary>An instance reports on <see cref="ClusterRules.ReportedChecksMax"/> drafts, and other silos have changes checked too.</summary>
+    /// <summary>
+    /// Limits concurrent checks. An instance reports on at most <see cref="ClusterRules.ReportedChecksMax"/> drafts,
+    /// and other silos run checks too.
+    /// </summary>
     private static readonly SemaphoreSlim Turns = new(ClusterRules.ReportedChecksMax / 4);
 
-    /// <returns>Null: nobody has anything against it.</returns>
+    /// <summary>Checks the command's changes.</summary>
+    /// <returns>The rejection, or null if no instance rejects them.</returns>
     public static async Task<CommandAnswer?> FindRefusalAsync(
         CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, CancellationToken abandoned)
     {
         List<StoredChange> changes = [.. ChangesOf(command)];
-        // What is released has been checked.
+        // A rollout has its own check.
         if (changes.Exists(change => ReleaseNames.IsRelease(change.Key)))
             return null;
         foreach (string prefix in prefixes)
         {
             StoredChange[] below = [.. changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
-            // Whoever may not write them is refused as ever, and nobody is bothered with his values.
+            // A caller without write permission is rejected as usual, and its values are not sent to the instances.
             if (below.Length == 0 || !await MayWriteAsync(group, below, caller, abandoned))
                 continue;
             try
@@ -41,7 +48,7 @@ internal static class CheckedSettings
             {
                 return new CommandAnswer { Result = new CommandResult { Error = e.Code }, Message = e.Message };
             }
-            // The command itself is told what the cluster lacks.
+            // If the cluster is unavailable, the command itself reports that.
             catch (CoordinatorException)
             {
                 return null;
@@ -54,7 +61,7 @@ internal static class CheckedSettings
     {
         long began = Stopwatch.GetTimestamp();
         if (!await Turns.WaitAsync(Patience, abandoned))
-            throw Refusal.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being checked at the same time. Nothing was changed.");
+            throw Refusal.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
         try
         {
             await new ReleaseFlow(new GatewayReleaseStore(gateway, FailedReleases.Cluster), TimeProvider.System)

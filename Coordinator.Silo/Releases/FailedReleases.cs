@@ -6,12 +6,12 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Releases;
 
 /// <summary>
-/// Drops releases that instances can't run with. The instances themselves may have no right to write settings, and whoever has released them may be gone.
-/// What several silos drop at once is dropped once.
+/// Drops rollouts that application instances cannot run with. The silo does this because the instances may lack write
+/// permission and the rollout's author may be gone. Concurrent drops by several silos take effect once.
 /// </summary>
 internal static class FailedReleases
 {
-    /// <summary>The cluster's own.</summary>
+    /// <summary>The identity under which the cluster itself acts.</summary>
     public static readonly Caller Cluster = new(new Identity { Name = "releases", Operator = true });
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
@@ -25,7 +25,8 @@ internal static class FailedReleases
             limit.CancelAfter(Patience);
             try
             {
-                // What an instance says is no proof: only a release that is there, and is not live for all, is dropped.
+                // An instance's report is not trusted. Drop only a rollout that exists and has not been published to
+                // all instances.
                 if (ResourceName.Problem(one.Key) is not null || !ReleaseNames.IsRelease(one.Key)
                     || await store.GetAsync(one.Key, limit.Token) is not { } entry || StoredRelease.Read(entry) is not { State: ReleaseState.Out } release
                     || release.Id != one.Id)
@@ -35,7 +36,7 @@ internal static class FailedReleases
                 await new ReleaseFlow(store, TimeProvider.System).DropAsync(release.Prefix, release.Id, one.Reason, isPublishedToo: false, limit.Token);
                 log.ReleaseDropped(release.Id, release.Prefix, one.Reason);
             }
-            // The leader's silo tells of it again.
+            // The leader's silo will report the rollout again.
             catch (Exception e) when (e is CoordinatorException || (e is OperationCanceledException && !abandoned.IsCancellationRequested))
             {
                 log.ReleaseNotDropped(one.Id, e.Message);

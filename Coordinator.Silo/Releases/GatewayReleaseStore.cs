@@ -6,7 +6,7 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Silo.Releases;
 
-/// <summary>With the rights of whoever has asked this silo.</summary>
+/// <summary>Accesses rollouts with the permissions of the caller that sent the request to this silo.</summary>
 internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller) : IReleaseStore
 {
     public string Name => caller.Identity.Name.Length > 0 ? caller.Identity.Name : caller.Address;

@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// ASP.NET Core's span and metric of a request, named by the route: that has no names of locks and keys in it. Whoever only looks
-/// after the silo is not traced.
+/// Names ASP.NET Core's request span and metric after the route template, which contains no lock names or keys. Health
+/// checks and metric scrapes are not traced.
 /// </summary>
 internal static class HttpSpans
 {
@@ -14,10 +14,10 @@ internal static class HttpSpans
     private const string SpanName = "Microsoft.AspNetCore.Hosting.HttpRequestIn";
     private const string RouteTag = "http.route";
 
-    // Without this .NET 10 leaves the standard's tags to a package.
+    // Unless this switch is off, .NET 10 leaves the standard OpenTelemetry tags to an instrumentation package.
     private const string TagsLeftOut = "Microsoft.AspNetCore.Hosting.SuppressActivityOpenTelemetryData";
 
-    /// <summary>To be called before the web server is made.</summary>
+    /// <summary>Enables the standard tags. Call this before the web server is created.</summary>
     public static void AskForTags() => AppContext.SetSwitch(TagsLeftOut, false);
 
     public static void Name(HttpContext context, HttpRoute route)
@@ -35,7 +35,8 @@ internal static class HttpSpans
     }
 
     /// <summary>
-    /// The connection of a native client lasts for days, and its requests have spans of their own: they are no part of it.
+    /// Detaches from the request's span. A native client's connection lasts for days, and its requests have their own
+    /// spans.
     /// </summary>
     public static void Leave()
     {
@@ -43,7 +44,7 @@ internal static class HttpSpans
         Activity.Current = null;
     }
 
-    /// <summary>The request is not traced.</summary>
+    /// <summary>Excludes the current request from tracing.</summary>
     public static void LeaveOut()
     {
         if (Current is not { } span)

@@ -3,17 +3,18 @@ using System.Diagnostics.Metrics;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// What one instrument has measured, by tags. Thread-safe. Invariant: the number of series is bounded, whatever the tags; what comes
-/// after that is left out.
+/// The measurements of one instrument, by tags. The number of series is limited, and series beyond the limit are
+/// dropped. This type is thread-safe.
 /// </summary>
 internal abstract class MetricValues(Instrument instrument)
 {
-    /// <summary>A thousand groups with their peers, and room.</summary>
+    /// <summary>Enough for a thousand groups and their peers, with headroom.</summary>
     protected const int SeriesMax = 16_384;
 
     public Instrument Instrument { get; } = instrument;
 
-    /// <returns>Null: such values cannot be told by who has not counted from the beginning.</returns>
+    /// <summary>Creates the store for an instrument.</summary>
+    /// <returns>Null for instruments whose value is correct only if counted since process start.</returns>
     public static MetricValues? For(Instrument instrument) =>
         PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? new HistogramValues(instrument)
         : PrometheusNames.IsOf(instrument, typeof(Counter<>)) ? new CountedValues(instrument)
@@ -22,7 +23,7 @@ internal abstract class MetricValues(Instrument instrument)
 
     public abstract void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> tags);
 
-    /// <summary>Before observable instruments are asked anew.</summary>
+    /// <summary>Called before the observable instruments are polled.</summary>
     public virtual void BeginReading()
     {
     }
@@ -30,7 +31,10 @@ internal abstract class MetricValues(Instrument instrument)
     public abstract void Write(PrometheusText text);
 }
 
-/// <summary>As it is now: asked for at each reading, so that what is gone is told no more.</summary>
+/// <summary>
+/// The current values of an observable instrument. They are polled on each read, so series that no longer exist
+/// disappear.
+/// </summary>
 internal sealed class ObservedValues(Instrument instrument) : MetricValues(instrument)
 {
     private readonly Dictionary<string, double> _byLabels = new(StringComparer.Ordinal);
@@ -96,7 +100,7 @@ internal sealed class HistogramValues : MetricValues
     {
         if (_series.Find(tags) is not { } buckets)
             return;
-        // The first bound that the value does not exceed.
+        // Find the first bound that the value does not exceed.
         int at = Array.BinarySearch(_bounds, value);
         lock (buckets)
         {

@@ -3,15 +3,15 @@ using System.Diagnostics.Metrics;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// Measures from the first look on, for whoever reads <c>/metrics</c>. Invariant: before that nothing is measured for it.
+/// Collects metrics for <c>/metrics</c>. Collection starts with the first read, so it costs nothing before then.
 /// </summary>
 /// <remarks>
-/// OpenTelemetry's own exporter for Prometheus is published as a prerelease only. An up-down counter is left out: its value is what was
-/// counted since the process began.
+/// OpenTelemetry's Prometheus exporter is available only as a prerelease. Up-down counters are omitted, because their
+/// value requires counting since process start.
 /// </remarks>
 internal sealed class MetricsReader : IDisposable
 {
-    /// <summary>What a silo tells: of itself, of the requests over HTTP, and of the runtime.</summary>
+    /// <summary>The meters that a silo exports: its own, HTTP requests and the runtime.</summary>
     public static readonly IReadOnlyList<string> Meters = ["Coordinator", "Microsoft.AspNetCore.Hosting", "System.Runtime"];
 
     private static readonly Lazy<MetricsReader> OfProcess = new(() => new MetricsReader(instrument => Meters.Contains(instrument.Meter.Name)));
@@ -35,7 +35,7 @@ internal sealed class MetricsReader : IDisposable
         _listener.Start();
     }
 
-    /// <summary>All that has been measured in this process since the first call, as text for Prometheus.</summary>
+    /// <summary>Returns everything measured in this process since the first call, in Prometheus text format.</summary>
     public static string ReadProcess() => OfProcess.Value.Read();
 
     public string Read()
@@ -43,7 +43,7 @@ internal sealed class MetricsReader : IDisposable
         PrometheusText text = new();
         lock (_reading)
         {
-            // A name is told once, by the meter that came last.
+            // Export each name once, from the most recently created meter.
             MetricValues[] all = [.. _all.GroupBy(values => PrometheusNames.Of(values.Instrument), (_, same) => same.Last())
                 .OrderBy(values => values.Instrument.Name, StringComparer.Ordinal)];
             foreach (MetricValues values in all)
@@ -60,7 +60,7 @@ internal sealed class MetricsReader : IDisposable
 
     public void Dispose() => _listener.Dispose();
 
-    // Not under the lock of a reading: that asks instruments, which may make others.
+    // Use a separate lock from reading, because polling an instrument can create other instruments.
     private void Add(MetricValues values, MeterListener listener)
     {
         lock (_changing)

@@ -6,18 +6,21 @@ using OpenTelemetry.Resources;
 
 namespace Coordinator.Silo.Telemetry;
 
-/// <summary>Sends metrics, traces and logs to a collector, by OpenTelemetry's own exporter, if the environment names one.</summary>
+/// <summary>
+/// Sends metrics, traces and logs to a collector with OpenTelemetry's OTLP exporter, if the environment configures one.
+/// </summary>
 internal static class OtlpExport
 {
-    /// <summary>Series of one gauge: each peer in this process has one.</summary>
+    /// <summary>The minimum cardinality limit. A gauge can have one series per peer in this process.</summary>
     private const int SeriesMin = 2_000;
 
-    /// <param name="peers">In this process, at the most.</param>
+    /// <summary>Adds the exporter.</summary>
+    /// <param name="peers">The maximum number of peers in this process.</param>
     public static void AddOtlpExport(this WebApplicationBuilder builder, OtlpSettings settings, int peers)
     {
-        // Where the exporter looks for its settings.
+        // The exporter reads its settings from the configuration.
         builder.Configuration.AddInMemoryCollection(settings.Values);
-        // What the environment says of the service has the last word.
+        // Add the environment detector last, so that environment variables override the service attributes.
         OpenTelemetryBuilder telemetry = builder.Services.AddOpenTelemetry().ConfigureResource(resource => resource.Clear()
             .AddService(
                 "coordinator", serviceVersion: ProgramVersion.Number, autoGenerateServiceInstanceId: false,
@@ -33,12 +36,12 @@ internal static class OtlpExport
             HttpSpans.AskForTags();
             telemetry.WithTracing(tracing => tracing.AddSource(RequestSpans.SourceName, HttpSpans.SourceName));
         }
-        // That turns on all three; what nobody listens to is not sent.
+        // This enables all three signals, but a signal without sources sends nothing.
         telemetry.UseOtlpExporter();
         if (!settings.SendsLogs)
             builder.Logging.AddFilter<OpenTelemetryLoggerProvider>(null, LogLevel.None);
         builder.Services.Configure<OpenTelemetryLoggerOptions>(logs => logs.IncludeFormattedMessage = true);
-        // Before the exporters are made, whose complaints about their settings count too.
+        // Register the listener before the exporters are created, so that their configuration errors are logged too.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OtlpFailures>());
     }
 }

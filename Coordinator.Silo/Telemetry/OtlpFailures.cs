@@ -5,8 +5,8 @@ using Coordinator.Silo.Hosting;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// Logs why nothing arrives at the collector: the exporter itself tells that to event listeners alone. Once in a while, since it
-/// tries again every few seconds.
+/// Logs export failures, which the exporter reports only to event listeners. Logging is throttled, because the exporter
+/// retries every few seconds.
 /// </summary>
 internal sealed class OtlpFailures(ILoggerFactory loggers) : EventListener, IHostedService
 {
@@ -39,7 +39,7 @@ internal sealed class OtlpFailures(ILoggerFactory loggers) : EventListener, IHos
             _toldAt = _time.GetTimestamp();
         }
         object?[] details = [.. eventData.Payload ?? []];
-        // An exception comes with its whole stack: its first line says what it is.
+        // Keep only the first line, because an exception includes its stack trace.
         string reason = eventData.Message is { } format ? string.Format(CultureInfo.InvariantCulture, format, details) : string.Join(' ', details);
         _logger.TelemetryNotSent(reason.Split('\n')[0].Trim());
     }

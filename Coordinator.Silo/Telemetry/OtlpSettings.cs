@@ -4,8 +4,8 @@ using Coordinator.Client.Settings;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// What the standard's variables, OTEL_…, say of metrics, traces and logs. Invariant: a signal is sent only if somebody has named
-/// a collector for it, or asked for OTLP.
+/// The export settings from the standard OTEL_* environment variables. A signal is sent only if a collector is
+/// configured for it or OTLP is explicitly selected.
 /// </summary>
 internal sealed class OtlpSettings
 {
@@ -18,7 +18,7 @@ internal sealed class OtlpSettings
 
     private OtlpSettings(IEnumerable<KeyValuePair<string, string?>> environment)
     {
-        // An empty variable counts as none, as the standard has it.
+        // The specification treats an empty variable as unset.
         _values = environment.Where(one => one.Key.StartsWith(Prefix, StringComparison.Ordinal))
             .Select(one => KeyValuePair.Create(one.Key, (string?)SettingText.Clean(one.Value ?? ""))).Where(one => one.Value!.Length > 0)
             .ToDictionary();
@@ -37,10 +37,15 @@ internal sealed class OtlpSettings
 
     public bool SendsAny => SendsMetrics || SendsTraces || SendsLogs;
 
-    /// <summary>Cleaned of quotes and line ends, which the exporter would take for a part of the value.</summary>
+    /// <summary>
+    /// The variables without quotes and line breaks, which the exporter would treat as part of the value.
+    /// </summary>
     public IReadOnlyDictionary<string, string?> Values => _values;
 
-    /// <summary>What has no effect, with what is allowed. No values that may be secret.</summary>
+    /// <summary>
+    /// Descriptions of settings that have no effect, with the allowed values. They do not include potentially secret
+    /// values.
+    /// </summary>
     public IReadOnlyList<string> Unused => _unused;
 
     private bool IsDisabled => bool.TryParse(_values.GetValueOrDefault("OTEL_SDK_DISABLED"), out bool disabled) && disabled;
@@ -57,15 +62,15 @@ internal sealed class OtlpSettings
         if (chosen is not null && !chosen.Split(',', StringSplitOptions.TrimEntries).Contains(Otlp, StringComparer.OrdinalIgnoreCase))
         {
             if (!chosen.Equals("none", StringComparison.OrdinalIgnoreCase))
-                _unused.Add($"{chooser} is \"{chosen}\": a silo sends by {Otlp} or none (Prometheus reads /metrics)");
+                _unused.Add($"{chooser} is \"{chosen}\": expected {Otlp} or none (Prometheus can scrape /metrics)");
             return false;
         }
         string named = _values.ContainsKey(own) ? own : Endpoint;
         if (!_values.TryGetValue(named, out string? endpoint))
-            return chosen is not null; // To the standard's address: this machine.
+            return chosen is not null; // The exporter then uses its default endpoint on this machine.
         if (Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https" && uri.Host.Length > 0)
             return true;
-        string problem = $"{named} is \"{endpoint}\": allowed is a URL such as http://collector:4317";
+        string problem = $"{named} is \"{endpoint}\": expected a URL such as http://collector:4317";
         if (!_unused.Contains(problem))
             _unused.Add(problem);
         return false;

@@ -4,7 +4,8 @@ using System.Text;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// What an instrument is called in Prometheus: as OpenTelemetry translates names there, so that what comes over OTLP has the same.
+/// Translates instrument names to Prometheus names by OpenTelemetry's rules, so that they match the names of metrics
+/// exported over OTLP.
 /// </summary>
 internal static class PrometheusNames
 {
@@ -18,15 +19,17 @@ internal static class PrometheusNames
         return name.ToString();
     }
 
-    /// <summary>A counter only ever grows; all else that is no histogram is a gauge.</summary>
+    /// <summary>
+    /// Returns whether the instrument is a monotonic counter. Any other instrument except a histogram is a gauge.
+    /// </summary>
     public static bool IsCounter(Instrument instrument) => IsOf(instrument, typeof(Counter<>)) || IsOf(instrument, typeof(ObservableCounter<>));
 
     public static bool IsOf(Instrument instrument, Type kind) => instrument.GetType().GetGenericTypeDefinition() == kind;
 
-    /// <summary>Of a metric or a label. OpenTelemetry's names have no other signs.</summary>
+    /// <summary>Sanitizes a metric or label name. OpenTelemetry names contain no other special characters.</summary>
     public static string Plain(string name) => name.Replace('.', '_').Replace('-', '_').Replace('/', '_');
 
-    // What is in braces only says what is counted.
+    // A unit in braces is only an annotation and adds no suffix.
     private static string SuffixOf(Instrument instrument) => instrument.Unit switch
     {
         null or "" => "",

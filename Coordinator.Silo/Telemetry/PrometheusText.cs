@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Coordinator.Silo.Telemetry;
 
-/// <summary>Writes metrics in Prometheus' text format, version 0.0.4.</summary>
+/// <summary>Writes metrics in the Prometheus text format, version 0.0.4.</summary>
 internal sealed class PrometheusText
 {
     public const string ContentType = "text/plain; version=0.0.4; charset=utf-8";
@@ -12,7 +12,9 @@ internal sealed class PrometheusText
     private readonly StringBuilder _text = new();
     private string _name = "";
 
-    /// <summary>"a="1",b="2"", without braces; empty: no tags.</summary>
+    /// <summary>
+    /// Formats tags as <c>a="1",b="2"</c> without braces. Returns an empty string if there are no tags.
+    /// </summary>
     public static string LabelsOf(ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         StringBuilder labels = new();
@@ -24,7 +26,7 @@ internal sealed class PrometheusText
         return labels.ToString();
     }
 
-    /// <summary>The samples that follow are this instrument's.</summary>
+    /// <summary>Starts the samples of an instrument.</summary>
     public void Begin(Instrument instrument)
     {
         _name = PrometheusNames.Of(instrument);
@@ -33,7 +35,8 @@ internal sealed class PrometheusText
             .Append("# TYPE ").Append(_name).Append(' ').Append(type).Append('\n');
     }
 
-    /// <param name="labels">From <see cref="LabelsOf"/>.</param>
+    /// <summary>Writes one sample.</summary>
+    /// <param name="labels">The result of <see cref="LabelsOf"/>.</param>
     public void Sample(string suffix, string labels, double value)
     {
         _text.Append(_name).Append(suffix);
@@ -42,7 +45,8 @@ internal sealed class PrometheusText
         _text.Append(' ').Append(Number(value)).Append('\n');
     }
 
-    /// <param name="counts">Of the values up to each bound, and over the last one.</param>
+    /// <summary>Writes a histogram.</summary>
+    /// <param name="counts">The number of values in each bucket, followed by the number above the last bound.</param>
     public void Histogram(string labels, double[] bounds, long[] counts, double sum)
     {
         string before = labels.Length == 0 ? "" : labels + ",";

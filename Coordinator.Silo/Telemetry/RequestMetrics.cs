@@ -5,26 +5,31 @@ using Coordinator.Grains;
 
 namespace Coordinator.Silo.Telemetry;
 
-/// <summary>How long clients' requests take in this silo, another one that it asks included.</summary>
+/// <summary>
+/// Measures the duration of client requests on this silo, including the time that forwarded requests spend on another
+/// silo.
+/// </summary>
 internal static class RequestMetrics
 {
     private static readonly Meter Meter = new(PeerMetrics.MeterName);
 
     private static readonly Histogram<double> Duration = Meter.CreateHistogram(
-        "coordinator.request.duration", "s", "From a client's request to its answer; an acquire's wait for the lock is part of it.",
+        "coordinator.request.duration", "s", "Duration of client requests, including the time that an acquire waits for the lock.",
         null, PeerMetrics.Latency);
 
     private static readonly Counter<long> QuotaRefusals = Meter.CreateCounter<long>(
-        "coordinator.quota.refusals", "{refusal}", "Requests that were refused because they would have exceeded a quota.");
+        "coordinator.quota.refusals", "{refusal}", "Number of requests rejected because they would exceed a quota.");
 
-    /// <param name="quota">What it is of: one of a few words, and nobody's name.</param>
+    /// <summary>Counts a rejection.</summary>
+    /// <param name="quota">The kind of quota, from a small fixed set. It must never be a caller's name.</param>
     public static void RefusedByQuota(string quota) =>
         QuotaRefusals.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));
 
-    /// <returns>The present moment; 0: nobody wants to know.</returns>
+    /// <summary>Returns the current timestamp, or 0 if the metric has no listener.</summary>
     public static long Begin() => PeerMetrics.Now(Duration.Enabled);
 
-    /// <param name="begunAt">From <see cref="Begin"/>, before the request was asked.</param>
+    /// <summary>Records the duration of a request.</summary>
+    /// <param name="begunAt">The result of <see cref="Begin"/>, called before the request started.</param>
     public static Task<TAnswer> MeasureAsync<TOperation, TAnswer>(
         long begunAt, TOperation operation, Task<TAnswer> answer, Func<TAnswer, ErrorCode> errorOf)
         where TOperation : struct, Enum =>

@@ -6,8 +6,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// A span for each request of a native client, within the client's own. Requests over HTTP have ASP.NET Core's; see
-/// <see cref="HttpSpans"/>.
+/// Creates a span for each request of a native client, as a child of the client's span. HTTP requests use ASP.NET
+/// Core's spans; see <see cref="HttpSpans"/>.
 /// </summary>
 internal static class RequestSpans
 {
@@ -15,12 +15,13 @@ internal static class RequestSpans
 
     private static readonly ActivitySource Source = new(SourceName);
 
-    /// <returns>Null: nobody listens, or this one is not sampled.</returns>
+    /// <summary>Starts a span.</summary>
+    /// <returns>Null if there is no listener or the request is not sampled.</returns>
     public static Activity? Begin(ClientFrame frame)
     {
         if (!Source.HasListeners() || NameOf(frame) is not { } name)
             return null;
-        // What can't be read is passed over: a request without a parent is the first of its trace.
+        // Ignore a malformed parent. The request then starts a new trace.
         _ = ActivityContext.TryParse(frame.TraceParent, null, isRemote: true, out ActivityContext parent);
         return Source.StartActivity(name, ActivityKind.Server, parent);
     }
@@ -39,17 +40,17 @@ internal static class RequestSpans
         if (error == ErrorCode.Ok)
             return;
         span.SetTag("error.type", Enum.GetName(error));
-        // Whatever the state refuses is an answer.
+        // A rejection by the state machine is a normal response, so only server errors mark the span as failed.
         if (Problems.StatusOf(error) >= StatusCodes.Status500InternalServerError)
             span.SetStatus(ActivityStatusCode.Error);
     }
 
-    /// <returns>As the metrics call it; null: it gets no span.</returns>
+    /// <summary>Returns the operation name that the metrics use, or null if the request gets no span.</summary>
     private static string? NameOf(ClientFrame frame) => frame.BodyCase switch
     {
         ClientFrame.BodyOneofCase.Command => Enum.GetName(frame.Command.OperationCase),
         ClientFrame.BodyOneofCase.Query => Enum.GetName(frame.Query.QueryCase),
-        // They come from every instance every few seconds.
+        // Every instance sends a report every few seconds.
         ClientFrame.BodyOneofCase.Cluster when frame.Cluster.RequestCase == ClusterRequest.RequestOneofCase.ReportInstance => null,
         ClientFrame.BodyOneofCase.Cluster => Enum.GetName(frame.Cluster.RequestCase),
         _ => null,

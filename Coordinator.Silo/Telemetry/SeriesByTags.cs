@@ -1,12 +1,15 @@
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// Finds the series of some tags without making anything, since it is asked for each request. Thread-safe.
+/// Finds the series for a set of tags without allocating, because it is called for every request. This type is
+/// thread-safe.
 /// </summary>
 internal sealed class SeriesByTags<TSeries>(Func<TSeries> create)
     where TSeries : class
 {
-    /// <summary>Operations and error codes have some hundreds of combinations at the most, and a few in practice.</summary>
+    /// <summary>
+    /// Operations and error codes have at most a few hundred combinations, and only a few in practice.
+    /// </summary>
     private const int SeriesMax = 1_000;
 
     private readonly Lock _adding = new();
@@ -14,7 +17,8 @@ internal sealed class SeriesByTags<TSeries>(Func<TSeries> create)
 
     public IEnumerable<(string Labels, TSeries Series)> All() => _all.Select(one => (one.Labels, one.Series));
 
-    /// <returns>Null: there are too many.</returns>
+    /// <summary>Finds or creates a series.</summary>
+    /// <returns>Null if the series limit has been reached.</returns>
     public TSeries? Find(ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         if (FindIn(_all, tags) is { } known)

@@ -1,8 +1,8 @@
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Room for the large answers that wait until the client of one connection has read others. Whoever needs some is served in the
-/// order of asking. Invariant: no more is taken than there is, unless one alone needs more than all of it.
+/// A byte budget for large responses that wait until a connection's client has read earlier ones. Waiters are served in
+/// FIFO order. The budget is never exceeded, except by a single response that is larger than the whole budget.
 /// </summary>
 internal sealed class AnswerRoom(long bytesMax)
 {
@@ -10,7 +10,7 @@ internal sealed class AnswerRoom(long bytesMax)
     private readonly LinkedList<Waiter> _waiting = new();
     private long _taken;
 
-    /// <summary>A part of the room, of no bytes at first. To be disposed of by its one owner.</summary>
+    /// <summary>Creates an empty reservation, which its owner must dispose.</summary>
     public Share Open() => new(this);
 
     private bool TryTake(int bytes)
@@ -40,7 +40,7 @@ internal sealed class AnswerRoom(long bytesMax)
         {
             lock (_lock)
             {
-                // It may have been served in this moment.
+                // The waiter may have been served concurrently.
                 if (waiter.List is null)
                     _taken -= bytes;
                 else
@@ -77,12 +77,13 @@ internal sealed class AnswerRoom(long bytesMax)
         public TaskCompletionSource Served { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 
-    /// <summary>What one answer has of the room.</summary>
+    /// <summary>One response's reservation in the budget.</summary>
     public sealed class Share(AnswerRoom room) : IDisposable
     {
         private int _bytes;
 
-        /// <returns>False: there is no room for so much now, and others may wait for it.</returns>
+        /// <summary>Tries to grow the reservation to the given size.</summary>
+        /// <returns>False if there is not enough space or other responses are waiting.</returns>
         public bool TryHave(int bytes)
         {
             if (bytes <= _bytes)
@@ -93,7 +94,10 @@ internal sealed class AnswerRoom(long bytesMax)
             return true;
         }
 
-        /// <summary>Gives back what it has, and waits for its turn: whoever waits while having some could wait for ever.</summary>
+        /// <summary>
+        /// Releases the reservation and waits for one of the given size. Waiting while holding a reservation could
+        /// deadlock.
+        /// </summary>
         public async Task HaveAsync(int bytes, CancellationToken abandoned)
         {
             Dispose();

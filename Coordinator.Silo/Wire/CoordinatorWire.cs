@@ -7,19 +7,35 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Wire;
 
-/// <summary>Adds the native clients' interface to an ASP.NET application: frames on a WebSocket at /v1/connect.</summary>
+/// <summary>
+/// Provides extension methods that add the native client interface, a WebSocket at /v1/connect, to an ASP.NET Core
+/// application.
+/// </summary>
 public static class CoordinatorWire
 {
-    /// <summary>
-    /// To stand after <see cref="CoordinatorHttp.UseCoordinatorGuards"/>, which refuses foreign origins, and before
-    /// <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/>, which answers all that is left.
-    /// </summary>
+    /// <summary>Adds the WebSocket interface for native clients.</summary>
+    /// <remarks>
+    /// Add it after <see cref="CoordinatorHttp.UseCoordinatorGuards"/>, which rejects foreign origins, and before
+    /// <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/>, which
+    /// handles all remaining requests.
+    /// </remarks>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateway">The gateway of the cluster's only group.</param>
+    /// <param name="welcome">
+    /// The first message that each client receives. The protocol version and the number of groups are filled in.
+    /// </param>
     public static void MapCoordinatorWire(this IApplicationBuilder app, GroupGateway gateway, Welcome welcome) =>
         MapCoordinatorWire(app, [gateway], welcome);
 
-    /// <inheritdoc cref="MapCoordinatorWire(IApplicationBuilder, GroupGateway, Welcome)"/>
-    /// <param name="gateways">One gateway for each group of the cluster, in the order of their numbers.</param>
-    /// <param name="welcome">What each client is told of this silo; the protocol's version and the number of groups are filled in.</param>
+    /// <summary>Adds the WebSocket interface for native clients.</summary>
+    /// <remarks>
+    /// Add it after <see cref="CoordinatorHttp.UseCoordinatorGuards"/> and before <c>MapCoordinatorHttp</c>.
+    /// </remarks>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    /// <param name="welcome">
+    /// The first message that each client receives. The protocol version and the number of groups are filled in.
+    /// </param>
     public static void MapCoordinatorWire(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, Welcome welcome)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -32,7 +48,7 @@ public static class CoordinatorWire
         told.ProtocolVersion = Limits.ProtocolVersion;
         WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), told, options, InterfaceServices.TimeOf(app), logger);
         CancellationToken stopping = InterfaceServices.StoppingOf(app);
-        // Dead connections are found by pings, within the interval and the timeout.
+        // Pings detect a dead connection within the interval plus the timeout.
         app.UseWebSockets(new WebSocketOptions
         {
             KeepAliveInterval = options.PingInterval,
@@ -48,10 +64,10 @@ public static class CoordinatorWire
         if (!context.WebSockets.IsWebSocketRequest)
         {
             context.Response.Headers.Upgrade = "websocket";
-            // The server closes after an answer that has this header without "keep-alive".
+            // Kestrel closes the connection after a response whose Connection header lacks "keep-alive".
             context.Response.Headers.Connection = "upgrade, close";
             await Problems.WriteAsync(context, ErrorCode.InvalidRequest,
-                "This path is for WebSockets.", status: StatusCodes.Status426UpgradeRequired);
+                "This path requires a WebSocket connection.", status: StatusCodes.Status426UpgradeRequired);
             return;
         }
         using WebSocket socket = await context.WebSockets.AcceptWebSocketAsync();
@@ -64,7 +80,8 @@ public static class CoordinatorWire
         }
         catch (Exception e)
         {
-            // Logged here: the answer has begun, and nobody above could tell it from a client that left.
+            // Log here, because the response has started and earlier middleware could not distinguish this failure from
+            // a client disconnect.
             settings.Logger.WireFailed(e, context.Connection.Id);
         }
     }

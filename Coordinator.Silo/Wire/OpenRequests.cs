@@ -3,25 +3,26 @@ using System.Collections.Concurrent;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// The requests of one connection that wait for their answers. Invariant: a correlation id is open at most once, and
-/// <see cref="WhenEmpty"/> completes only after the last of them is done.
+/// The pending requests of one connection. Each correlation id is pending at most once, and <see cref="WhenEmpty"/>
+/// completes only after the last request is done.
 /// </summary>
 internal sealed class OpenRequests
 {
     private readonly ConcurrentDictionary<long, OpenRequest> _open = new();
     private readonly TaskCompletionSource _empty = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // The connection itself counts as one until it ends, so that "empty" is reached once.
+    // The connection counts as one until it closes, so that the count reaches zero only once.
     private int _count = 1;
     private readonly int[] _counts = new int[Enum.GetValues<OpenRequestKind>().Length];
 
     /// <summary>
-    /// How many of a kind are open. Each kind has a limit of its own, so that a thousand waits don't keep out the releases
-    /// that they wait for, nor the keep-alives of their sessions.
+    /// Returns the number of pending requests of a kind. Each kind has its own limit, so that waiting acquires cannot
+    /// block the releases that they depend on or their sessions' keep-alives.
     /// </summary>
     public int CountOf(OpenRequestKind kind) => Volatile.Read(ref _counts[(int)kind]);
 
-    /// <returns>Null if the correlation id is open already.</returns>
+    /// <summary>Registers a request.</summary>
+    /// <returns>Null if the correlation id is already in use.</returns>
     public OpenRequest? TryOpen(long correlationId, OpenRequestKind kind)
     {
         OpenRequest request = new(correlationId, kind);
@@ -35,8 +36,8 @@ internal sealed class OpenRequests
     public bool IsOpen(OpenRequest request) =>
         _open.TryGetValue(request.CorrelationId, out OpenRequest? open) && open == request;
 
-    /// <summary>The correlation id may be used again.</summary>
-    /// <returns>False when it was free already: the request was abandoned.</returns>
+    /// <summary>Frees the request's correlation id for reuse.</summary>
+    /// <returns>False if the id was already freed because the request was abandoned.</returns>
     public bool Free(OpenRequest request)
     {
         if (!_open.TryRemove(KeyValuePair.Create(request.CorrelationId, request)))
@@ -45,7 +46,7 @@ internal sealed class OpenRequests
         return true;
     }
 
-    /// <summary>To be called once for each opened request, when nothing is left to be done for it.</summary>
+    /// <summary>Marks a request as finished. Call this exactly once for each opened request.</summary>
     public void Done()
     {
         if (Interlocked.Decrement(ref _count) == 0)
@@ -54,12 +55,13 @@ internal sealed class OpenRequests
 
     public void Abandon(long correlationId)
     {
-        // Free at once: whoever has abandoned it gets no answer, and need not wait for one before using the id again.
+        // Free the id immediately. An abandoned request gets no response, so the client can reuse the id without
+        // waiting.
         if (_open.TryGetValue(correlationId, out OpenRequest? request) && Free(request))
             request.Cancel();
     }
 
-    /// <summary>Cancels all requests of a kind; each still has to be answered.</summary>
+    /// <summary>Cancels all requests of a kind. Each still needs a response.</summary>
     public void Cancel(OpenRequestKind kind)
     {
         foreach (OpenRequest request in _open.Values)
@@ -69,7 +71,10 @@ internal sealed class OpenRequests
         }
     }
 
-    /// <summary>Called once, when nothing more will be opened.</summary>
+    /// <summary>
+    /// Returns a task that completes when all requests are done. Call this once, after the last request has been
+    /// opened.
+    /// </summary>
     public Task WhenEmpty()
     {
         Done();
@@ -87,18 +92,18 @@ internal enum OpenRequestKind
 {
     Request,
 
-    /// <summary>For something that others hold: answered when they let go, and that may need further requests.</summary>
+    /// <summary>An acquire that waits for another holder, whose release may require further requests.</summary>
     Wait,
 
-    /// <summary>Gives something back, ends a wait, or renews a lease.</summary>
+    /// <summary>A release, the cancellation of a wait, or a lease renewal.</summary>
     Return,
     KeepAlive,
     Watch,
 }
 
 /// <summary>
-/// One request that waits for its answer; cancelled when nobody wants that any more. Never disposed of, since it may be
-/// abandoned while it is being answered; it has no timer and no handle.
+/// A pending request, which is canceled when its response is no longer needed. It is never disposed, because it can be
+/// abandoned while the response is being sent. It owns no timer or handle.
 /// </summary>
 internal sealed class OpenRequest(long correlationId, OpenRequestKind kind) : CancellationTokenSource
 {

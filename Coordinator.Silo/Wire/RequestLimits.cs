@@ -5,12 +5,12 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Answers requests that are not served: those over a limit, and those that come while the silo stops. Invariant: nothing that
-/// may take long counts towards the limit of what could end it.
+/// Creates the responses for requests that exceed a limit or arrive while the silo is stopping. A long-running request
+/// never counts toward the same limit as the requests that could end it.
 /// </summary>
 internal sealed class RequestLimits(HttpInterfaceOptions options)
 {
-    public const string Stopping = "This silo is stopping.";
+    public const string Stopping = "This server is stopping.";
 
     public static OpenRequestKind KindOf(ClientFrame frame) => frame.BodyCase switch
     {
@@ -21,7 +21,8 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         _ => OpenRequestKind.Request,
     };
 
-    /// <param name="open">How many of the kind are open already.</param>
+    /// <summary>Returns the error if the limit for this kind has been reached, otherwise null.</summary>
+    /// <param name="open">The number of pending requests of this kind.</param>
     public ErrorCode? CheckLimit(OpenRequestKind kind, int open)
     {
         if (open < MaxOf(kind))
@@ -34,8 +35,8 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         string message = code switch
         {
             ErrorCode.Stopping => Stopping,
-            ErrorCode.TooManyWatches => $"The connection has {options.WatchesPerConnectionMax} open watches.",
-            _ => $"The connection has {options.OpenRequestsPerConnectionMax} open requests of this kind.",
+            ErrorCode.TooManyWatches => $"The connection has reached its limit of {options.WatchesPerConnectionMax} open watches.",
+            _ => $"The connection has reached its limit of {options.OpenRequestsPerConnectionMax} pending requests of this kind.",
         };
         ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
@@ -52,16 +53,17 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
     }
 
     /// <summary>
-    /// For an answer to a read that no client takes, which a replica of an earlier program may give: sent, it would end the connection.
+    /// Replaces a read response that exceeds the client's limit with an error, because sending it would close the
+    /// connection. A replica of an earlier version can return such a response.
     /// </summary>
-    /// <returns>The bytes of the refusal.</returns>
+    /// <returns>The size of the error response.</returns>
     public static int RefuseTooLarge(ServerFrame answer, int bytes)
     {
         answer.Query = new QueryAnswer
         {
             Position = answer.Query.Position,
             Error = ErrorCode.AnswerTooLarge,
-            Message = $"The answer has {bytes} bytes, more than a client takes.",
+            Message = $"The response has {bytes} bytes, which exceeds the client's limit.",
         };
         return answer.CalculateSize();
     }

@@ -5,16 +5,16 @@ using Coordinator.Grains;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Tells one connection of the end of each session that it has kept alive. Invariant: a session is registered once, and
-/// none after <see cref="Dispose"/>, which is called when no request is open any more.
+/// Notifies a connection when a session that it has kept alive ends. Each session is registered once.
+/// <see cref="Dispose"/> is called after the last request has completed, so no session is registered afterward.
 /// </summary>
 internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gateways, Action<SessionEnded> push, int sessionsMax) : IDisposable
 {
     private readonly ConcurrentDictionary<(int Group, long Id), Subscription> _watches = new();
     private int _count;
 
-    /// <summary>Reserves a place for the session.</summary>
-    /// <returns>False when the connection has as many as it may.</returns>
+    /// <summary>Reserves a slot for the session.</summary>
+    /// <returns>False if the connection has reached its session limit.</returns>
     public bool TryReserve((int Group, long Id) session)
     {
         if (_watches.ContainsKey(session))
@@ -25,7 +25,7 @@ internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gatewa
         return _watches.ContainsKey(session);
     }
 
-    /// <summary>The session was found alive: from now on its end is told.</summary>
+    /// <summary>Subscribes to the end of a session that was confirmed to be alive.</summary>
     public void Subscribe((int Group, long Id) session)
     {
         if (!_watches.TryGetValue(session, out Subscription? watch) || !watch.TryBegin())
@@ -35,12 +35,12 @@ internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gatewa
             push(ended);
             Remove(session);
         });
-        // It may have ended while it was being registered: then nobody else disposes of it.
+        // The session may have ended during registration, in which case nothing else disposes the registration.
         if (!_watches.ContainsKey(session))
             watch.Registration.Dispose();
     }
 
-    /// <summary>The session is gone, or was never found.</summary>
+    /// <summary>Removes a session that has ended or was not found.</summary>
     public void Remove((int Group, long Id) session)
     {
         if (!_watches.TryRemove(session, out Subscription? watch))

@@ -6,24 +6,28 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Watchers who would ask the very same question, identity and position included, share it: it is asked once, and the page is
-/// encoded once and put into the outbox of each. Invariants: a watcher is told what he would have been told alone (rules 22 and 28); and
-/// nobody waits for another one, as who has no room for a page leaves with it, and comes back when he has sent it. Thread-safe.
+/// Lets watchers with an identical query, including identity and position, share it. The query runs once, and each page
+/// is encoded once and added to every watcher's outbox.
 /// </summary>
+/// <remarks>
+/// A watcher receives exactly what it would receive alone (rules 22 and 28). Watchers never wait for each other. A
+/// watcher whose outbox is full leaves with the page and rejoins after sending it. This type is thread-safe.
+/// </remarks>
 internal sealed class SharedWatches(CheckedGateway gateway)
 {
-    /// <summary>For fewer watchers of one thing it is not worth it.</summary>
+    /// <summary>The minimum number of watchers of one subject for which sharing pays off.</summary>
     public const int WatchersMin = 8;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<Question, int> _watchers = [];
     private readonly Dictionary<Question, Audience> _waiting = [];
 
-    /// <param name="watch">Has passed the rules.</param>
-    /// <returns>To be disposed of at the end of the watch.</returns>
+    /// <summary>Registers a watcher.</summary>
+    /// <param name="watch">A watch that has passed validation.</param>
+    /// <returns>The watcher, which must be disposed when the watch ends.</returns>
     public Watcher Add(int group, Watch watch, Caller caller, WireOutbox outbox, long correlationId)
     {
-        // No right depends on where a caller is.
+        // Permissions do not depend on the caller's address, so ignore it for sharing.
         watch = new Watch(watch) { Identity = new Identity(caller.Identity) { Address = "" } };
         Watcher watcher = new(this, group, watch, caller, outbox, correlationId);
         lock (_lock)
@@ -81,7 +85,10 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         audience.Cancel();
     }
 
-    /// <summary>A page that was had is never dropped: asked for again it might be compacted, and would be read once for each.</summary>
+    /// <summary>
+    /// Reads pages for an audience. A fetched page is never dropped, because it might be compacted before a second
+    /// read, and each watcher would read it separately.
+    /// </summary>
     private async Task ServeAsync(Audience audience, Caller caller)
     {
         List<WatchPage> owed = [];
@@ -95,7 +102,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
                         break;
                     continue;
                 }
-                // An error, or a revision of many pages: each sends them at his own pace.
+                // For an error or a revision that spans several pages, each watcher sends the pages at its own pace.
                 owed.Add(page);
                 if (!page.Continues)
                     break;
@@ -103,7 +110,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         }
         catch (OperationCanceledException) when (audience.IsCancellationRequested)
         {
-            // The last one has left.
+            // The last watcher has left.
         }
         finally
         {
@@ -117,7 +124,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         }
     }
 
-    /// <returns>False: nobody is left to ask for.</returns>
+    /// <summary>Delivers a page to all members.</summary>
+    /// <returns>False if the audience has no members left.</returns>
     private bool Tell(Audience audience, WatchPage page)
     {
         ByteString encoded = page.ToByteString();
@@ -127,7 +135,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
             if (audience.Members.Count == 0)
                 return false;
             _waiting.Remove(audience.Question);
-            // Of a set, members may be removed while it is enumerated.
+            // A HashSet allows removal during enumeration.
             foreach (Watcher watcher in audience.Members)
             {
                 if (!watcher.TryTell(encoded, next))
@@ -138,7 +146,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
                 return false;
             if (_waiting.TryAdd(audience.Question, audience))
                 return true;
-            // Those who began at another time have come to the same place.
+            // Another audience has reached the same position, so merge this audience into it.
             foreach (Watcher watcher in audience.Members)
                 _waiting[audience.Question].Add(watcher);
             audience.Members.Clear();
@@ -155,7 +163,10 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
     internal sealed record Question(int Group, Watch Watch);
 
-    /// <summary>Is among those that wait while it has members, and cancelled when the last has left. It has no timer and no handle to be disposed of.</summary>
+    /// <summary>
+    /// The watchers that share one query. An audience is registered while it has members and is canceled when the last
+    /// member leaves. It owns no timer or handle and needs no disposal.
+    /// </summary>
     internal sealed class Audience(Question question) : CancellationTokenSource
     {
         public Question Question { get; set; } = question;
@@ -179,10 +190,10 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     /// <summary>One watch of one connection.</summary>
     internal sealed class Watcher(SharedWatches shared, int group, Watch watch, Caller caller, WireOutbox outbox, long correlationId) : IDisposable
     {
-        /// <summary>What is watched, and by whom, wherever he stands.</summary>
+        /// <summary>The watched subject and the watcher's identity, without the position.</summary>
         public Question Subject { get; } = new(group, SubjectOf(watch));
 
-        /// <summary>Asks for what comes after all that he has been told.</summary>
+        /// <summary>The query for the changes after the last delivered page.</summary>
         public Watch Next { get; private set; } = watch;
 
         public Caller Caller => caller;
@@ -193,11 +204,13 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
         public bool IsOneOfMany => shared.CountOf(Subject) >= WatchersMin;
 
-        /// <summary>He has sent the page by himself.</summary>
+        /// <summary>Advances past a page that the watcher sent individually.</summary>
         public void Advance(WatchPage page) => Next = After(Next, page);
 
-        /// <summary>Is told pages together with others, as long as each can be put into his outbox at once.</summary>
-        /// <returns>The next ones, which he has to send by himself; none: the pages have ended without an error.</returns>
+        /// <summary>Receives shared pages for as long as each fits into the outbox immediately.</summary>
+        /// <returns>
+        /// The next pages, which the watcher must send individually. Empty if the pages ended without an error.
+        /// </returns>
         public Task<Queue<WatchPage>> FollowAsync(CancellationToken abandoned) => shared.FollowAsync(this, abandoned);
 
         public bool TryTell(ByteString page, Watch next)

@@ -6,7 +6,7 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Silo.Wire;
 
-/// <summary>What the connections of a silo have in common.</summary>
+/// <summary>The settings and state that all connections of a silo share.</summary>
 internal sealed record WireSettings(
     CheckedGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger)
 {
@@ -14,12 +14,12 @@ internal sealed record WireSettings(
 }
 
 /// <summary>
-/// One client's connection from its hello to its end. Invariant: when <see cref="RunAsync"/> has ended nothing of it
-/// is left: no request, no watch, no buffer.
+/// One client connection, from its hello until it closes. No request, watch or buffer remains after
+/// <see cref="RunAsync"/> completes.
 /// </summary>
 internal sealed class WireConnection : IDisposable
 {
-    // Time for the answers under way when the silo stops, and for the client to read why it was refused.
+    // Time for in-flight responses when the silo stops, and for the client to read why it was rejected.
     private static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
 
@@ -52,13 +52,13 @@ internal sealed class WireConnection : IDisposable
         Task sending = _outbox.RunAsync();
         Task<FramingError?> reading = ReadAllAsync();
         using CancellationTokenSource ended = new();
-        // The client comes back with what it has then.
+        // If the credential becomes invalid, the client reconnects with its current credential.
         Task outdated = _caller.WhenOutdatedAsync(_settings.Time, ended.Token);
         try
         {
             Task first = await Task.WhenAny(reading, stop.Task, outdated);
             if (first != reading)
-                await SayGoodbyeAsync(reading, first == outdated ? Caller.Ended : "The silo is stopping.");
+                await SayGoodbyeAsync(reading, first == outdated ? Caller.Ended : "The server is stopping.");
             else if (await reading is { } error)
                 _settings.Logger.WireRefused(_id, error.Code, error.Message);
             await CloseAsync(sending, reading);
@@ -70,12 +70,13 @@ internal sealed class WireConnection : IDisposable
             await outdated;
             await sending;
             await reading;
-            // Waits end here; commands stand, but acquires that nobody could ask for again are cancelled (rule 16).
+            // Abandon the pending requests. Commands stay in effect, but acquires that the client cannot retry are
+            // canceled (rule 16).
             _requests.AbandonAll();
             await _requests.WhenAllAnswered();
         }
         if (_outbox.Overflowed)
-            _settings.Logger.WireRefused(_id, ErrorCode.Overloaded, "The client does not read what it is sent.");
+            _settings.Logger.WireRefused(_id, ErrorCode.Overloaded, "The client is not reading its responses.");
     }
 
     public void Dispose()
@@ -116,15 +117,15 @@ internal sealed class WireConnection : IDisposable
     private FramingError? ReadHello(ClientFrame frame)
     {
         if (frame.BodyCase != ClientFrame.BodyOneofCase.Hello)
-            return new FramingError(ErrorCode.InvalidRequest, "A connection begins with a hello.");
+            return new FramingError(ErrorCode.InvalidRequest, "The first frame of a connection must be a hello.");
         if (frame.Hello.ProtocolVersion != Limits.ProtocolVersion)
         {
             return new FramingError(ErrorCode.InvalidRequest,
-                $"This silo speaks protocol version {Limits.ProtocolVersion}, not {frame.Hello.ProtocolVersion}.");
+                $"This server supports protocol version {Limits.ProtocolVersion}, but the client uses version {frame.Hello.ProtocolVersion}.");
         }
 
         if (ResourceName.LabelProblem(frame.Hello.ClientName) is { } problem)
-            return new FramingError(ErrorCode.InvalidRequest, $"The client's name: {problem}");
+            return new FramingError(ErrorCode.InvalidRequest, $"The client name is invalid: {problem}");
         _settings.Logger.WireOpened(_id, frame.Hello.ClientName);
         _outbox.Send(new ServerFrame { CorrelationId = frame.CorrelationId, Welcome = _settings.Welcome });
         return null;
@@ -149,7 +150,8 @@ internal sealed class WireConnection : IDisposable
     }
 
     /// <summary>
-    /// Sends what waits and a close, and gives the client a moment to read both: a reset would discard them.
+    /// Sends the queued frames and a close frame, and gives the client time to read them. A TCP reset would discard
+    /// them.
     /// </summary>
     private async Task CloseAsync(Task sending, Task<FramingError?> reading)
     {
@@ -169,7 +171,7 @@ internal sealed class WireConnection : IDisposable
         }
         catch (Exception e) when (IsLost(e))
         {
-            // The caller aborts what is left of the connection.
+            // The caller aborts the connection.
         }
     }
 

@@ -8,14 +8,18 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// The frames that wait to be sent on one connection. Any thread adds one; a single loop sends them, as many as fit in
-/// each message. What is large, an answer to a read or a page of a watch, is added only when there is room, and goes behind all
-/// else: keep-alives, releases and grants don't wait for it. Invariant: no more bytes wait than the options allow, so a client
-/// that doesn't read loses its connection and costs nobody else anything.
+/// The send queue of one connection. Any thread can add a frame, and a single loop packs the frames into messages.
 /// </summary>
+/// <remarks>
+/// Large read responses and watch pages are added only when there is room and have the lowest priority, so they do not
+/// delay keep-alives, releases and grants. The queued bytes never exceed the configured limit. A client that does not
+/// read loses its connection without affecting other clients.
+/// </remarks>
 internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options) : IDisposable
 {
-    /// <summary>Larger answers wait for room. All the smaller ones that a connection may ask for at a time don't take much.</summary>
+    /// <summary>
+    /// Larger responses wait for room. Smaller responses need little memory even at the connection's request limit.
+    /// </summary>
     public const int SmallBytesMax = 4096;
 
     private readonly Channel<(IMessage Frame, int Bytes)> _waiting =
@@ -27,13 +31,14 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     private TaskCompletionSource? _room;
     private long _waitingBytes;
 
-    /// <summary>Whether the connection was given up because its client did not read.</summary>
+    /// <summary>Whether the connection was aborted because the client did not read.</summary>
     public bool Overflowed { get; private set; }
 
     private bool HasNoRoom => Interlocked.Read(ref _waitingBytes) >= options.WatchBytesMax;
 
     public void Send(ServerFrame frame) => Send(frame, frame.CalculateSize());
 
+    /// <summary>Queues a frame.</summary>
     /// <param name="bytes">The frame's size.</param>
     public void Send(IMessage frame, int bytes)
     {
@@ -47,8 +52,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         socket.Abort();
     }
 
-    /// <summary>Sends a page that others are sent too. Calls nobody, so a lock may be held.</summary>
-    /// <returns>False: there is no room for it now.</returns>
+    /// <summary>Queues a shared page. This method invokes no callbacks, so the caller can hold a lock.</summary>
+    /// <returns>False if there is no room.</returns>
     public bool TrySendPage(long correlationId, ByteString page)
     {
         EncodedPageFrame frame = new() { CorrelationId = correlationId, WatchPage = page };
@@ -60,8 +65,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     }
 
     /// <summary>
-    /// Calls <paramref name="send"/>, which sends one large frame, when there is room, for one after another: a thousand watches of
-    /// one key, or a thousand reads, must not fill the outbox all at once.
+    /// Waits for room and calls <paramref name="send"/>, which queues one large frame. Callers take turns, so that a
+    /// thousand watches or reads cannot fill the outbox at once.
     /// </summary>
     public async Task WhenRoomAsync(Action send, CancellationToken abandoned)
     {
@@ -77,23 +82,27 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         }
     }
 
-    /// <summary>Completes when there is room for something large; never, if the connection is lost.</summary>
+    /// <summary>
+    /// Completes when there is room for a large frame. If the connection is lost, only cancellation ends the wait.
+    /// </summary>
     public async Task WhenRoomAsync(CancellationToken abandoned)
     {
         while (HasNoRoom)
         {
             TaskCompletionSource room = new(TaskCreationOptions.RunContinuationsAsynchronously);
             room = Interlocked.CompareExchange(ref _room, room, null) ?? room;
-            // Checked again: what was sent in between did not signal this waiter.
+            // Check again, because a send that completed in between did not signal this waiter.
             if (HasNoRoom)
                 await room.Task.WaitAsync(abandoned);
         }
     }
 
-    /// <summary>No more will be sent; what waits still is.</summary>
+    /// <summary>Stops accepting frames. Frames that are already queued are still sent.</summary>
     public void Complete() => _waiting.Writer.TryComplete();
 
-    /// <summary>Ends when all was sent after <see cref="Complete"/>, or when the connection is lost.</summary>
+    /// <summary>
+    /// Runs the send loop until the queue is empty after <see cref="Complete"/> or the connection is lost.
+    /// </summary>
     public async Task RunAsync()
     {
         try
@@ -103,7 +112,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // The reading side sees the same end and reports it.
+            // The read loop sees the same failure and reports it.
             _waiting.Writer.TryComplete();
             socket.Abort();
         }
@@ -134,7 +143,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         }
     }
 
-    // A small page goes behind all else too, so that the pages of a watch keep their order.
+    // Small pages also use the bulk queue, so that the pages of a watch stay in order.
     private void Add(IMessage frame, int bytes)
     {
         if (bytes > SmallBytesMax || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
@@ -143,7 +152,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
             _frames.Add(frame, bytes);
     }
 
-    // A send that its client does not take is ended by aborting the connection.
+    // If the client does not read a message in time, the timeout aborts the connection.
     private void ArmSendTimeout()
     {
         if (!_sendTimeout.TryReset())

@@ -5,16 +5,16 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Reads the messages of one connection, one at a time, into one buffer. Invariant: no message is ever held beyond
-/// its limit, and an error is the last thing read.
+/// Reads a connection's messages one at a time into a single buffer. It never buffers more than the message limit, and
+/// nothing is read after an error.
 /// </summary>
 internal sealed class WireReader(WebSocket socket)
 {
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
     private readonly FrameDecoder<ClientFrame> _decoder = FrameDecoder.ForSilo();
 
-    /// <summary>Adds the frames of the next message.</summary>
-    /// <param name="deadline">Aborts the connection.</param>
+    /// <summary>Reads the next message and adds its frames to the list.</summary>
+    /// <param name="deadline">Aborts the connection when canceled.</param>
     public async ValueTask<WireReadResult> ReadAsync(List<ClientFrame> frames, CancellationToken deadline)
     {
         int count = 0;
@@ -24,19 +24,21 @@ internal sealed class WireReader(WebSocket socket)
             if (received.MessageType == WebSocketMessageType.Close)
                 return new WireReadResult.Closed();
             if (received.MessageType != WebSocketMessageType.Binary)
-                return Failed(ErrorCode.InvalidRequest, "Messages are binary, not text.");
+                return Failed(ErrorCode.InvalidRequest, "Received a text message, but messages must be binary.");
             count += received.Count;
             if (received.EndOfMessage)
                 break;
             if (count == _message.Length)
-                return Failed(ErrorCode.RequestTooLarge, $"A message is over {Limits.MessageBytesMax} bytes.");
+                return Failed(ErrorCode.RequestTooLarge, $"A message exceeds the limit of {Limits.MessageBytesMax} bytes.");
         }
         return _decoder.Decode(_message.AsSpan(0, count), frames) is { } error
             ? new WireReadResult.Failed(error)
             : WireReadResult.More;
     }
 
-    /// <summary>Reads and drops messages until the client closes too, so that it gets to read why it was refused.</summary>
+    /// <summary>
+    /// Discards messages until the client closes its side, so that the client can read why it was rejected.
+    /// </summary>
     public async Task DiscardAsync(CancellationToken deadline)
     {
         while ((await socket.ReceiveAsync(_message.AsMemory(), deadline)).MessageType != WebSocketMessageType.Close)
@@ -57,6 +59,6 @@ internal abstract record WireReadResult
     /// <summary>The client has closed the connection.</summary>
     public sealed record Closed : WireReadResult;
 
-    /// <summary>What came can't be understood. Frames before it may have been added.</summary>
+    /// <summary>The message is malformed. Frames that precede the error may have been added.</summary>
     public sealed record Failed(FramingError Error) : WireReadResult;
 }

@@ -7,10 +7,11 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Wire;
 
-/// <summary>
-/// Serves the requests of one connection, all at the same time. Invariant: each gets one answer, unless it is
-/// abandoned, and a watch its pages; past the bound on open ones the answer says so, and nothing was proposed.
-/// </summary>
+/// <summary>Serves the requests of one connection concurrently.</summary>
+/// <remarks>
+/// Each request gets one response unless it is abandoned, and a watch gets its pages. A request beyond the limit on
+/// pending requests gets an error response and is never proposed.
+/// </remarks>
 internal sealed class WireRequests(
     CheckedGateway gateway, SharedWatches shared, WireOutbox outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
     Caller caller)
@@ -18,24 +19,26 @@ internal sealed class WireRequests(
     private readonly OpenRequests _open = new();
     private readonly RequestLimits _limits = new(options);
 
-    // Transactions may take long where there is no quorum, and reads need not wait for them.
+    // Use separate budgets, so that reads do not wait behind transactions that are blocked without a quorum.
     private readonly AnswerRoom _readRoom = new(options.OutgoingBytesMax);
     private readonly AnswerRoom _transactionRoom = new(options.OutgoingBytesMax);
     private volatile bool _stopping;
 
-    /// <summary>From now on new requests are refused with Stopping.</summary>
+    /// <summary>Rejects all further requests with Stopping.</summary>
     public void Stop() => _stopping = true;
 
-    /// <summary>Called once, when nothing more will be read.</summary>
+    /// <summary>
+    /// Returns a task that completes when all requests are done. Call this once, after the last frame has been read.
+    /// </summary>
     public Task WhenAllAnswered() => _open.WhenEmpty();
 
     public void AbandonAll() => _open.AbandonAll();
 
-    /// <summary>Each is told that the silo stops. To be called after <see cref="Stop"/>.</summary>
+    /// <summary>Ends all watches with Stopping. Call this after <see cref="Stop"/>.</summary>
     public void EndWatches() => _open.Cancel(OpenRequestKind.Watch);
 
-    /// <summary>Takes one frame.</summary>
-    /// <returns>Null, or why the connection can't go on.</returns>
+    /// <summary>Handles one frame.</summary>
+    /// <returns>Null on success, otherwise an error that closes the connection.</returns>
     public FramingError? Take(ClientFrame frame)
     {
         switch (frame.BodyCase)
@@ -50,28 +53,28 @@ internal sealed class WireRequests(
             case ClientFrame.BodyOneofCase.Cluster:
                 return TakeRequest(frame);
             case ClientFrame.BodyOneofCase.Hello:
-                return new FramingError(ErrorCode.InvalidRequest, "A connection says hello once.");
+                return new FramingError(ErrorCode.InvalidRequest, "A connection can send only one hello.");
             default:
-                return new FramingError(ErrorCode.InvalidRequest, "A frame holds nothing that this silo knows.");
+                return new FramingError(ErrorCode.InvalidRequest, "This server does not support the frame's message type.");
         }
     }
 
     private FramingError? TakeRequest(ClientFrame frame)
     {
         if (frame.CorrelationId <= 0)
-            return new FramingError(ErrorCode.InvalidRequest, "A request's correlation id is positive.");
+            return new FramingError(ErrorCode.InvalidRequest, "A request's correlation id must be positive.");
         OpenRequestKind kind = RequestLimits.KindOf(frame);
         ErrorCode? refused = _stopping ? ErrorCode.Stopping : _limits.CheckLimit(kind, _open.CountOf(kind));
         if (_open.TryOpen(frame.CorrelationId, kind) is not { } request)
         {
             return new FramingError(
-                ErrorCode.InvalidRequest, $"The correlation id {frame.CorrelationId} is open already.");
+                ErrorCode.InvalidRequest, $"The correlation id {frame.CorrelationId} is already in use.");
         }
 
         if (refused is { } code)
             Send(request, _limits.Answer(frame, code));
         else
-            // Not awaited here, so that requests don't wait for each other; the connection ends only when all are done.
+            // Do not await, so that requests run concurrently. The connection waits for all of them before it ends.
             _ = kind == OpenRequestKind.Watch ? WatchAsync(request, frame.Group, frame.Watch) : AnswerAsync(request, frame);
         return null;
     }
@@ -82,12 +85,13 @@ internal sealed class WireRequests(
         using AnswerRoom.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
         try
         {
-            // What a transaction has read can't be asked for again: there has to be room for it before it is done.
+            // A transaction's read results cannot be requested again, so reserve space for them before executing it.
             if (frame.Command?.Transaction is { } transaction && Reads(transaction))
                 await room.HaveAsync(Limits.TransactionAnswerBytesMax, request.Token);
             ServerFrame? answer = await AskAsync(frame, isFirst: true, request.Token);
             int bytes = answer.CalculateSize();
-            // A read's answer is not kept while there is no room for it, but asked for again.
+            // If there is no room for a read's response, discard it and repeat the read later instead of holding the
+            // memory.
             while (frame.Query is not null && bytes > WireOutbox.SmallBytesMax && !room.TryHave(bytes))
             {
                 answer = null;
@@ -113,7 +117,8 @@ internal sealed class WireRequests(
     private static bool Reads(Transaction transaction) =>
         transaction.Then.Concat(transaction.Else).Any(operation => operation.Get is not null);
 
-    /// <param name="isFirst">False: the client has asked once, and so it is counted.</param>
+    /// <summary>Executes a request.</summary>
+    /// <param name="isFirst">False for an internal repeat, which is not charged to the caller's quota.</param>
     private async Task<ServerFrame> AskAsync(ClientFrame frame, bool isFirst, CancellationToken abandoned)
     {
         ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
@@ -129,30 +134,34 @@ internal sealed class WireRequests(
     }
 
     /// <summary>
-    /// Asks for a page only when there is room to send it: a page that nobody has asked for takes no memory anywhere.
+    /// Runs a watch. A page is requested only when there is room to send it, so that a slow client uses no memory for
+    /// pending pages.
     /// </summary>
     private async Task WatchAsync(OpenRequest request, int group, Watch watch)
     {
         WatchPage? last;
-        // Many pages may be ready at once, and the connection has to read on meanwhile.
+        // Yield so that the connection continues to read, because many pages may be ready synchronously.
         await Task.Yield();
         try
         {
             await outbox.WhenRoomAsync(request.Token);
-            // Open until the end, whoever asks for the later pages: it counts for the caller's quota.
+            // Keep this enumerator open even while pages come from a shared watch, because it holds the caller's quota
+            // slot.
             await using IAsyncEnumerator<WatchPage> pages = gateway.WatchAsync(group, watch, caller, request.Token).GetAsyncEnumerator(request.Token);
             last = await SendPagesAsync(request, group, watch, pages);
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
-            // Abandoned, and then nothing is sent; or the silo stops; or the connection has ended, and nobody reads it.
+            // The watch was abandoned (nothing is sent), the silo is stopping, or the connection has closed (nothing is
+            // read).
             last = new WatchPage { Error = ErrorCode.Stopping, Message = RequestLimits.Stopping };
         }
         last ??= new WatchPage { Error = ErrorCode.Internal, Message = ErrorText.Of(ErrorCode.Internal) };
         Send(request, new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = last });
     }
 
-    /// <returns>The page with the error that ends the watch, which is not sent; null: its pages have ended without one.</returns>
+    /// <summary>Sends the watch's pages.</summary>
+    /// <returns>The unsent error page that ends the watch, or null if the pages ended without an error.</returns>
     private async Task<WatchPage?> SendPagesAsync(OpenRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages)
     {
         SharedWatches.Watcher? watcher = null;
@@ -164,12 +173,13 @@ internal sealed class WireRequests(
                 if (page.Error != ErrorCode.Ok)
                     return page;
                 await SendPageAsync(request, page);
-                // The others are one session's own, or rare.
+                // Other watches are specific to one session or are rare, so they are not shared.
                 if (watch is { Config: null, Election: null })
                     continue;
                 watcher ??= shared.Add(group, watch, caller, outbox, request.CorrelationId);
                 watcher.Advance(page);
-                // The last page of his own stays in memory until the watch ends.
+                // Switch to sharing only after a small page, because the enumerator keeps its last page in memory until
+                // the watch ends.
                 if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.SmallBytesMax)
                     return await SendSharedPagesAsync(request, watcher);
             }
@@ -197,7 +207,7 @@ internal sealed class WireRequests(
         return null;
     }
 
-    /// <summary>Ends when there is room for the next one.</summary>
+    /// <summary>Queues a page and completes when there is room for the next.</summary>
     private async Task SendPageAsync(OpenRequest request, WatchPage page)
     {
         await outbox.WhenRoomAsync(() => outbox.Send(new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = page }), request.Token);
@@ -208,8 +218,8 @@ internal sealed class WireRequests(
 
     private void Send(OpenRequest request, ServerFrame answer, int bytes)
     {
-        // In this order: the client may use the id again once it reads the answer, and the connection is not empty
-        // before the answer waits to be sent.
+        // The order matters. The client can reuse the id as soon as it reads the response, and the request must not
+        // count as done before the response is queued.
         if (_open.Free(request))
             outbox.Send(answer, bytes);
         _open.Done();
@@ -218,7 +228,7 @@ internal sealed class WireRequests(
     private async Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken abandoned)
     {
         CommandAnswer answer = await gateway.ExecuteAsync(group, command, caller, abandoned);
-        // Nobody else may tell of this end: the session's group need not have a replica here.
+        // Remove the subscription here. The session's group may have no local replica to report the end.
         if (command.OperationCase == Command.OperationOneofCase.EndSession && answer.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
             watches.Remove((group, command.SessionId));
         return answer;

@@ -16,11 +16,11 @@ internal static class ApiListing
     private const string Optional = " = default";
     private const BindingFlags Members = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
 
-    /// <summary>The facts to record for a release.</summary>
+    /// <summary>Returns the facts to record for a release.</summary>
     public static IEnumerable<ApiFact> Declared(Assembly assembly) => Facts(assembly, BindingFlags.DeclaredOnly);
 
     /// <summary>
-    /// The facts that the assembly satisfies, including inherited members and weaker forms of each member.
+    /// Returns the facts that the assembly satisfies, including inherited members and weaker forms of each member.
     /// </summary>
     public static IEnumerable<ApiFact> Satisfied(Assembly assembly) =>
         from fact in Facts(assembly, BindingFlags.FlattenHierarchy)
@@ -40,7 +40,7 @@ internal static class ApiListing
         }
     }
 
-    /// <summary>Adds facts to a file and keeps the facts that the file has.</summary>
+    /// <summary>Adds facts to a file without removing the facts that it already contains.</summary>
     public static void Append(string path, IEnumerable<ApiFact> facts)
     {
         ApiFact[] all = [.. File.Exists(path) ? Read(path) : [], .. facts];
@@ -66,7 +66,8 @@ internal static class ApiListing
     }
 
     /// <summary>
-    /// Returns null for a member that is not visible, or that the compiler or protoc adds to every such type.
+    /// Describes a member, or returns <see langword="null"/> if the member is not visible or is boilerplate that the
+    /// compiler or protoc generates.
     /// </summary>
     private static string? Describe(MemberInfo member, BindingFlags scope) => member switch
     {
@@ -88,7 +89,9 @@ internal static class ApiListing
     private static string FieldNumber(PropertyInfo field) =>
         field.DeclaringType!.GetField($"{field.Name}FieldNumber") is { } number ? $" = {number.GetRawConstantValue()}" : "";
 
-    /// <summary>An override, or a member that every record has.</summary>
+    /// <summary>
+    /// Returns whether the method is an override or a member that the compiler generates for every record.
+    /// </summary>
     private static bool IsImplied(MethodInfo method) => method.GetBaseDefinition() != method
         || (method.IsDefined(typeof(CompilerGeneratedAttribute))
             && method.Name is "Equals" or "op_Equality" or "op_Inequality" or "PrintMembers" or "get_EqualityContract");

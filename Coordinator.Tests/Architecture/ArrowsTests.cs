@@ -2,7 +2,7 @@ using System.Xml.Linq;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>The design's arrows between projects, held: who may know whom.</summary>
+/// <summary>Checks that the dependencies between projects match the design.</summary>
 public sealed class ArrowsTests
 {
     public static TheoryData<string, string[], string[]> Arrows => new()
@@ -14,7 +14,7 @@ public sealed class ArrowsTests
             ["Microsoft.CodeAnalysis.BannedApiAnalyzers"]
         },
         {
-            // An application that hosts peers without Orleans gets none with them.
+            // An application that hosts peers without Orleans must not get a dependency on Orleans.
             "Coordinator.Peers", ["Coordinator.Replica"], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"]
         },
         {
@@ -40,14 +40,14 @@ public sealed class ArrowsTests
                 "OpenTelemetry.Exporter.OpenTelemetryProtocol", "OpenTelemetry.Extensions.Hosting",
             ]
         },
-        // A service that takes a lock gets no Orleans with it.
+        // A service that only takes locks must not get a dependency on Orleans.
         { "Coordinator.Client", ["Coordinator.Contracts"], ["Microsoft.Extensions.Configuration.Abstractions", "Microsoft.Extensions.Logging.Abstractions"] },
         {
             "integrations/Coordinator.Client.Orleans", ["Coordinator.Client"],
             ["Microsoft.Orleans.Client", "Microsoft.Orleans.Sdk"]
         },
         {
-            // An operator's commands are those of the silo's own program, without the silo.
+            // coordctl shares the operator commands with the server executable, but does not reference the server.
             "integrations/Coordinator.Control", ["Coordinator.Client", "Coordinator.Configuration", "Coordinator.Installation"],
             ["Cronos", "Spectre.Console", "System.CommandLine"]
         },
@@ -56,7 +56,7 @@ public sealed class ArrowsTests
             ["Microsoft.Extensions.Configuration.Json", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Extensions.Hosting.Abstractions"]
         },
         {
-            // How long a host may take to stop is no part of the abstractions.
+            // The host's shutdown timeout is not available in the abstractions package.
             "integrations/Coordinator.Hosting", ["Coordinator.Client"],
             ["Cronos", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Extensions.Hosting"]
         },
@@ -80,7 +80,7 @@ public sealed class ArrowsTests
 
     [Theory]
     [MemberData(nameof(Arrows))]
-    public void A_project_refers_to_what_the_design_says_and_to_nothing_else(
+    public void A_project_references_exactly_the_projects_and_packages_that_the_design_lists(
         string project, string[] projects, string[] packages)
     {
         string folder = RepositoryRoot.Projects.Single(path => Path.GetFileName(path) == Path.GetFileName(project));
@@ -89,11 +89,11 @@ public sealed class ArrowsTests
         IEnumerable<XElement> Items(string kind) => file.Descendants(kind)
             .Concat(imported.SelectMany(path => XDocument.Load(path).Descendants(kind)));
 
-        // What is only packed beside it, its program doesn't know.
+        // A project that is referenced only for packaging is not a code dependency.
         Assert.Equal(projects, Items("ProjectReference")
             .Where(item => item.Attribute("ReferenceOutputAssembly")?.Value != "false")
             .Select(item => Path.GetFileNameWithoutExtension(item.Attribute("Include")!.Value)).Order());
-        // One without its runtime part is named to keep that out.
+        // A reference that excludes its runtime assets exists only to keep those assets out.
         Assert.Equal(packages, Items("PackageReference")
             .Where(item => item.Attribute("ExcludeAssets")?.Value != "runtime")
             .Select(item => item.Attribute("Include")!.Value).Order());
@@ -102,21 +102,21 @@ public sealed class ArrowsTests
     [Theory]
     [InlineData(typeof(Coordinator.Raft.RawNode))]
     [InlineData(typeof(Coordinator.Replica.ReplicaMachine))]
-    public void A_pure_assembly_refers_to_no_thread_task_network_file_or_database_library(Type inAssembly)
+    public void A_pure_assembly_references_no_threading_task_network_file_or_database_library(Type inAssembly)
     {
         string[] allowed =
         [
             "System.Runtime", "System.Collections", "System.Linq", "System.Memory", "System.Runtime.InteropServices",
             "System.Runtime.Extensions", "System.Numerics.Vectors", "Google.Protobuf", "Coordinator.Raft",
             "Coordinator.Contracts", "System.Runtime.Intrinsics", "System.Text.Encoding.Extensions",
-            "System.Security.Cryptography", // To hash: what is random in it is banned.
+            "System.Security.Cryptography", // Needed for hashing. Its random APIs are banned.
         ];
         IEnumerable<string> referenced = inAssembly.Assembly.GetReferencedAssemblies().Select(name => name.Name!);
         Assert.Empty(referenced.Except(allowed));
     }
 
     [Fact]
-    public void Every_project_of_the_solution_exists_and_every_project_is_in_the_solution()
+    public void Every_project_folder_is_listed_in_the_solution()
     {
         string solution = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "Coordinator.sln"));
         string[] projects = [.. RepositoryRoot.Projects

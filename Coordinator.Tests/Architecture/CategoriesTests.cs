@@ -4,8 +4,8 @@ using Coordinator.Tests.EndToEnd;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Which tests the everyday run leaves out, and which get a second try, hangs on the trait "Category" (docs/testing.md). A
-/// misspelt one would take effect nowhere.
+/// Checks the "Category" trait, which decides whether the default run skips a test and whether a test is retried
+/// (docs/testing.md). A misspelled category would silently have no effect.
 /// </summary>
 public sealed class CategoriesTests
 {
@@ -15,7 +15,7 @@ public sealed class CategoriesTests
     private static readonly Type[] Classes = [.. typeof(CategoriesTests).Assembly.GetTypes().Where(type => type.IsClass)];
 
     [Fact]
-    public void There_are_two_categories()
+    public void The_only_test_categories_are_Long_and_Processes()
     {
         IEnumerable<MemberInfo> marked = Classes.Concat<MemberInfo>(Classes.SelectMany(type => type.GetMethods()));
         Assert.Equal(
@@ -23,7 +23,7 @@ public sealed class CategoriesTests
     }
 
     [Fact]
-    public void Tests_that_start_silos_say_so() => Assert.All(
+    public void Tests_that_start_server_processes_have_the_Processes_category() => Assert.All(
         Classes.Where(type => type.GetCustomAttributesData().Any(attribute => attribute.AttributeType == typeof(CollectionAttribute)
             && OfProcesses.Contains(attribute.ConstructorArguments[0].Value))),
         type => Assert.Contains(("Category", "Processes"), TraitsOf(type)));

@@ -2,14 +2,16 @@ using System.Text.RegularExpressions;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>The folders and types that docs/design.md shows on a request's way are there.</summary>
+/// <summary>Checks that the folders and types on the request path in docs/design.md exist.</summary>
 public sealed partial class DesignPageTests
 {
     private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs/design.md"));
 
-    /// <summary>Under a project's name the drawing lists what the request passes there.</summary>
+    /// <summary>
+    /// Under each project name, the diagram lists the folders and types that a request passes through.
+    /// </summary>
     [Fact]
-    public void The_drawing_shows_folders_and_types_that_exist()
+    public void The_diagram_shows_only_folders_and_types_that_exist()
     {
         string drawing = Page.Split("```text", 2)[1].Split("```", 2)[0];
         string project = "";
@@ -27,7 +29,7 @@ public sealed partial class DesignPageTests
     }
 
     [Fact]
-    public void The_text_names_folders_and_types_that_exist()
+    public void The_text_mentions_only_folders_and_types_that_exist()
     {
         string[] named = [.. PlaceInText().Matches(Page).Select(match => "Coordinator." + match.Groups[1].Value)];
 

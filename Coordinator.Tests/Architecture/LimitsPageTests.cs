@@ -7,14 +7,16 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>docs/limits.md says each limit as the program has it.</summary>
+/// <summary>Checks that docs/limits.md matches the limits in the code.</summary>
 public sealed class LimitsPageTests
 {
     private static readonly string[] Page = File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "docs/limits.md"));
 
     private static readonly StateSettings State = StateSettings.Default;
 
-    /// <summary>The beginning of a row, and the limit that has to stand in it.</summary>
+    /// <summary>
+    /// For each limit, the text that its table row starts with and the value that the row must contain.
+    /// </summary>
     private static readonly Dictionary<string, (string Row, string Limit)> Rows = new()
     {
         [nameof(Limits.NameBytesMax)] = ("a name or a key", Bytes(Limits.NameBytesMax)),
@@ -65,19 +67,21 @@ public sealed class LimitsPageTests
             ("requests of one connection", Number(new HttpInterfaceOptions().OpenRequestsPerConnectionMax)),
     };
 
-    /// <summary>No user meets them: how the bytes of a page or of a connection are divided.</summary>
+    /// <summary>
+    /// Internal limits that users never encounter. They control how pages and connection data are split.
+    /// </summary>
     private static readonly string[] Inner =
         [nameof(Limits.PageBytesMax), nameof(Limits.ProtocolVersion), nameof(Limits.MessageBytesMax), nameof(Limits.FragmentBytesMax)];
 
     [Fact]
-    public void Each_limit_stands_on_the_page() => Assert.All(Rows, limit =>
+    public void Each_limit_is_documented_with_its_current_value() => Assert.All(Rows, limit =>
     {
         string row = Assert.Single(Page, line => line.StartsWith($"| {limit.Value.Row}", StringComparison.Ordinal));
         Assert.Contains($" {limit.Value.Limit} |", row, StringComparison.Ordinal);
     });
 
     [Fact]
-    public void No_limit_is_left_out()
+    public void Every_limit_in_the_code_is_documented_or_listed_as_internal()
     {
         IEnumerable<string> ofContracts = typeof(Limits).GetFields(BindingFlags.Public | BindingFlags.Static).Select(field => field.Name);
         IEnumerable<string> ofState = typeof(StateSettings).GetProperties(BindingFlags.Public | BindingFlags.Instance)

@@ -4,15 +4,15 @@ using System.Xml.Linq;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Who reads a namespace finds the file: it names folders that the file is in, and no others. Public types stay where programs have
-/// found them.
+/// Checks that a namespace names only folders that contain the file, so that the namespace leads readers to the file.
+/// Public types are exempt because applications depend on their namespaces.
 /// </summary>
 public sealed partial class NamespacesTests
 {
     private static readonly string[] Projects = RepositoryRoot.Projects;
 
     [Fact]
-    public void A_namespace_names_only_folders_that_its_files_are_in()
+    public void A_namespace_names_only_folders_that_contain_its_files()
     {
         string[] strays = [.. Projects.SelectMany(StraysOf)];
 

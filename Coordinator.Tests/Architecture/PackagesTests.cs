@@ -2,7 +2,7 @@ using System.Xml.Linq;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>What whoever installs one of the packages needs to hold of all of them.</summary>
+/// <summary>Checks the requirements that every NuGet package must meet.</summary>
 public sealed class PackagesTests
 {
     private static readonly XDocument Versions = Load("Directory.Packages.props");
@@ -14,17 +14,17 @@ public sealed class PackagesTests
 
     public static TheoryData<string> Names => [.. Packages.Keys];
 
-    /// <summary>The packages that applications compile against, which excludes tools.</summary>
+    /// <summary>The packages that applications compile against. Tool packages are excluded.</summary>
     internal static IEnumerable<string> Libraries => Packages.Where(package => !package.Value.Descendants("PackAsTool").Any()).Select(package => package.Key);
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_package_needs_only_what_can_be_had_beside_it(string name)
+    public void A_package_depends_only_on_packable_projects_and_minimum_package_versions(string name)
     {
         XDocument project = Packages[name];
         Assert.All(project.Descendants("ProjectReference").Where(reference => reference.Attribute("ReferenceOutputAssembly")?.Value != "false"), reference =>
             Assert.Contains(Path.GetFileNameWithoutExtension(reference.Attribute("Include")!.Value), Packages.Keys));
-        // Anything but a lowest version would refuse applications that have a newer one.
+        // Any constraint other than a minimum version would conflict with applications that use a newer version.
         Assert.All(
             project.Descendants("PackageReference").Where(reference => reference.Attribute("PrivateAssets")?.Value != "all"),
             reference => Assert.Matches("^([0-9.]+|[$][(]OrleansVersion[)])(-[a-z0-9.]+)?$", VersionOf(reference.Attribute("Include")!.Value)));
@@ -32,7 +32,7 @@ public sealed class PackagesTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_package_says_what_it_is_and_has_the_version_of_all(string name)
+    public void A_package_has_a_description_and_uses_the_shared_version(string name)
     {
         XDocument project = Packages[name];
         Assert.Single(project.Descendants("Description"), text => text.Value.Length is > 50 and < 300);
@@ -40,12 +40,12 @@ public sealed class PackagesTests
     }
 
     [Fact]
-    public void Packages_bring_a_readme_symbols_and_their_sources()
+    public void Packages_include_a_readme_symbols_and_sources()
     {
         XElement[] settings = [.. Load("Directory.Build.props").Descendants()];
         foreach (string name in new[] { "VersionPrefix", "PackageReadmeFile", "PackageTags", "IncludeSymbols", "PublishRepositoryUrl", "EmbedAllSources" })
             Assert.Single(settings, element => element.Name == name && element.Value.Length > 0);
-        // Packing one project packs all that it needs.
+        // Packing a project also packs the projects that it references.
         Assert.Contains(Load("Directory.Build.targets").Descendants("Target"), target =>
             target.Attribute("AfterTargets")?.Value == "Pack"
             && target.Element("MSBuild")?.Attribute("Projects")?.Value == "@(ProjectReference)");

@@ -2,13 +2,16 @@ using System.Text.RegularExpressions;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>What a page links to is there, heading and all; and so is each page that the program, a script or a template names.</summary>
+/// <summary>
+/// Checks that the files and headings that documentation pages link to exist, and that every page mentioned in code,
+/// scripts or templates exists.
+/// </summary>
 public sealed partial class PageLinksTests
 {
     private static readonly string[] Named = [".cs", ".yml", ".yaml", ".tpl", ".json", ".service", ".csproj", ".targets", ""];
 
     [Fact]
-    public void Each_link_of_a_page_leads_somewhere()
+    public void Every_link_in_a_page_points_to_an_existing_file_and_heading()
     {
         Dictionary<string, string> pages = Files(".md").ToDictionary(path => path, path => CodeBlock().Replace(File.ReadAllText(path), ""));
         Assert.InRange(pages.Count, 40, 1000);
@@ -26,7 +29,7 @@ public sealed partial class PageLinksTests
     }
 
     [Fact]
-    public void Each_page_that_is_named_elsewhere_exists()
+    public void Every_page_mentioned_in_code_or_scripts_exists()
     {
         string[] named = [.. Named.SelectMany(Files).SelectMany(path => PageName().Matches(File.ReadAllText(path))).Select(match => match.Value).Distinct()];
         Assert.NotEmpty(named);
@@ -34,7 +37,7 @@ public sealed partial class PageLinksTests
     }
 
     [Fact]
-    public void Each_folder_that_a_newcomer_is_sent_to_exists()
+    public void Every_folder_mentioned_in_the_contributing_guide_exists()
     {
         string[] folders = [.. Folder().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, "CONTRIBUTING.md"))).Select(match => match.Groups[1].Value)];
         Assert.NotEmpty(folders);
@@ -43,7 +46,10 @@ public sealed partial class PageLinksTests
 
     private static IEnumerable<string> Files(string extension) => RepositoryRoot.Files().Where(file => Path.GetExtension(file) == extension);
 
-    /// <summary>As GitHub and others make them: small letters, signs left out, spaces as hyphens, and a number behind one that comes again.</summary>
+    /// <summary>
+    /// Returns the heading anchors as GitHub generates them: lowercase, without punctuation, with hyphens for spaces
+    /// and with a numeric suffix on duplicates.
+    /// </summary>
     private static HashSet<string> HeadingsIn(string text)
     {
         HashSet<string> headings = [];

@@ -3,8 +3,8 @@ using System.Reflection;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Every package keeps the public API of all releases. The files in ReleasedApi only grow. Set COORDINATOR_RECORD_API
-/// to add the API of this build when it becomes a release.
+/// Checks that every package keeps the public API of all its releases. The files in ReleasedApi only grow. Set
+/// COORDINATOR_RECORD_API to add the API of this build when it is released.
 /// </summary>
 public sealed class ReleasedApiTests
 {

@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>The checkout that these tests were built from.</summary>
+/// <summary>Locates the checkout that these tests were built from.</summary>
 internal static class RepositoryRoot
 {
     private static readonly string[] ContentFolders = ["deploy", "docs", "samples", "scripts"];
@@ -25,6 +25,6 @@ internal static class RepositoryRoot
             if (File.Exists(System.IO.Path.Combine(folder.FullName, "Coordinator.sln")))
                 return folder.FullName;
         }
-        throw new InvalidOperationException($"No Coordinator.sln above {AppContext.BaseDirectory}.");
+        throw new InvalidOperationException($"Coordinator.sln was not found in {AppContext.BaseDirectory} or any parent folder.");
     }
 }

@@ -3,7 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>docs/rules.md has every rule that is cited anywhere, and says truly where each is held.</summary>
+/// <summary>
+/// Checks that docs/rules.md contains every cited rule, and that the types and files listed as enforcing each rule
+/// exist.
+/// </summary>
 public sealed partial class RulesPageTests
 {
     private const string PagePath = "docs/rules.md";
@@ -15,16 +18,16 @@ public sealed partial class RulesPageTests
     private static readonly int[] Rules = [.. Heading().Matches(Page).Select(match => Number(match.Groups[1].Value))];
 
     [Fact]
-    public void The_rules_are_numbered_without_a_gap() => Assert.Equal(Enumerable.Range(1, 30), Rules);
+    public void The_rules_are_numbered_consecutively() => Assert.Equal(Enumerable.Range(1, 30), Rules);
 
     [Fact]
-    public void Every_rule_that_code_or_a_page_cites_is_on_the_page()
+    public void Every_rule_cited_in_code_or_documentation_is_on_the_rules_page()
     {
         (string File, int Rule)[] cited = [.. TextFiles().SelectMany(
             file => CitedIn(File.ReadAllText(file)).Select(rule => (Path.GetRelativePath(RepositoryRoot.Path, file), rule)))];
 
         Assert.DoesNotContain(cited, citation => !Rules.Contains(citation.Rule));
-        // Each of them is held somewhere, so each is cited: otherwise the search is wrong, not the code.
+        // Every rule is enforced, and therefore cited, somewhere. If a rule is missing here, the search is broken.
         Assert.Equal(Rules, cited.Where(citation => citation.File != PagePath).Select(citation => citation.Rule).Distinct().Order());
     }
 
@@ -34,10 +37,10 @@ public sealed partial class RulesPageTests
     [InlineData("by rules 10, 11 and\n    /// 99.", new[] { 10, 11, 99 })]
     [InlineData("as rule\n// 98 says", new[] { 98 })]
     [InlineData("ruler 5, rules of 6", new int[0])]
-    public void A_citation_is_found_however_it_is_written(string text, int[] rules) => Assert.Equal(rules, CitedIn(text));
+    public void Rule_citations_are_recognized_in_every_supported_form(string text, int[] rules) => Assert.Equal(rules, CitedIn(text));
 
     [Fact]
-    public void Every_type_and_file_that_is_said_to_hold_a_rule_exists()
+    public void Every_type_and_file_listed_as_enforcing_a_rule_exists()
     {
         string[] sections = Heading().Split(Page)[1..];
         string sources = string.Join('\n', TextFiles().Where(file => file.EndsWith(".cs", StringComparison.Ordinal)
@@ -45,23 +48,23 @@ public sealed partial class RulesPageTests
             && !file.Contains("Coordinator.Simulation", StringComparison.Ordinal)).Select(File.ReadAllText));
         HashSet<string> types = [.. Declaration().Matches(sources).Select(match => match.Groups[1].Value)];
 
-        // What is split at a heading comes as number and text in turn.
+        // Splitting at the headings yields the rule number and the rule text alternately.
         for (int i = 0; i < sections.Length; i += 2)
         {
             string[] holders = [.. Name().Matches(HeldIn().Match(sections[i + 1]).Value).Select(match => match.Groups[1].Value)];
-            Assert.True(holders.Length > 0, $"Rule {sections[i]} is held nowhere.");
+            Assert.True(holders.Length > 0, $"Rule {sections[i]} lists no type or file that enforces it.");
             Assert.All(holders, name => Assert.True(
                 name.Contains('/', StringComparison.Ordinal)
                     ? File.Exists(Path.Combine(RepositoryRoot.Path, name))
                     : types.Contains(name),
-                $"Rule {sections[i]} is said to be held in {name}, which does not exist."));
+                $"Rule {sections[i]} lists {name}, which does not exist."));
         }
     }
 
     private static IEnumerable<int> CitedIn(string text) => Citation().Matches(LineStart().Replace(text, " "))
         .SelectMany(match => Digits().Matches(match.Value)).Select(match => Number(match.Value));
 
-    /// <summary>Of the checkout, without what the build makes and a silo stores.</summary>
+    /// <summary>Returns the text files of the checkout, excluding build output and server data.</summary>
     private static IEnumerable<string> TextFiles() => RepositoryRoot.Files().Where(file => Extensions.Contains(Path.GetExtension(file)));
 
     private static int Number(string digits) => int.Parse(digits, CultureInfo.InvariantCulture);
@@ -72,7 +75,7 @@ public sealed partial class RulesPageTests
     [GeneratedRegex(@"\b[Rr]ules? \d+(?:(?:,| and| or| to) \d+)*")]
     private static partial Regex Citation();
 
-    /// <summary>Where a sentence goes on in the next line, behind the signs of a comment.</summary>
+    /// <summary>Matches a line break within a sentence, including the comment prefix of the next line.</summary>
     [GeneratedRegex(@"\s*\n\s*(?:///?|#|--|\*)?\s*")]
     private static partial Regex LineStart();
 

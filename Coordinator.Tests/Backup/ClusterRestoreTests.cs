@@ -4,7 +4,9 @@ using Coordinator.Grains.Backup;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>Which files make a cluster, and where it begins.</summary>
+/// <summary>
+/// Tests which sets of snapshot files can be restored as a cluster, and at which index the restored cluster starts.
+/// </summary>
 public sealed class ClusterRestoreTests
 {
     private const int Groups = 3;
@@ -12,7 +14,7 @@ public sealed class ClusterRestoreTests
     private static readonly SnapshotFile[] Files = [.. Enumerable.Range(0, Groups).Select(group => Of(group))];
 
     [Fact]
-    public void All_groups_of_one_cluster_make_another_in_whatever_order_they_are_given()
+    public void The_files_of_all_groups_of_a_cluster_are_accepted_in_any_order()
     {
         ClusterRestore restore = new() { Files = [Files[2], Files[0], Files[1]] };
         Assert.Null(restore.Problem(Groups));
@@ -20,7 +22,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void What_is_missing_or_there_twice_or_too_much_is_named()
+    public void Missing_duplicate_and_extra_groups_and_mixed_clusters_are_reported()
     {
         Assert.Contains("group 1 is missing", Problem(Groups, Files[0], Files[2]), StringComparison.Ordinal);
         Assert.Contains("groups 1, 2 are missing", Problem(Groups, Files[0]), StringComparison.Ordinal);
@@ -34,7 +36,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void Files_of_a_cluster_with_more_groups_are_refused_though_they_are_as_many_as_wanted()
+    public void Files_from_a_cluster_with_more_groups_are_rejected_even_if_the_file_count_matches()
     {
         string key = Enumerable.Range(0, int.MaxValue).Select(i => $"ns{i}/colour")
             .First(name => Group(name, 2) == 1 && Group(name, Groups) == 0);
@@ -44,7 +46,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void It_begins_above_all_files_the_clock_and_the_floor()
+    public void The_start_index_is_above_every_file_and_at_least_the_clock_and_the_floor()
     {
         long highest = Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         DateTimeOffset now = DateTimeOffset.UnixEpoch.AddSeconds(2);
@@ -55,7 +57,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void A_clock_that_is_behind_the_files_does_not_say_what_was_given_out_after_them()
+    public void A_restore_requires_a_floor_if_the_clock_is_behind_the_files()
     {
         long highest = Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         DateTimeOffset behind = DateTimeOffset.UnixEpoch;
@@ -66,7 +68,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void Nothing_may_be_granted_before_a_holder_in_any_file_can_have_noticed()
+    public void A_grace_period_shorter_than_a_holder_in_any_file_needs_is_rejected()
     {
         SnapshotFile[] files = [Files[0], Files[1], Of(2, isHeld: true)];
         Assert.Null(new ClusterRestore { Files = files }.Problem(Groups));

@@ -10,14 +10,16 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>What a plan makes of logs, worked out by hand: groups of five peers, entries from 11 on.</summary>
+/// <summary>
+/// Tests recovery plans against logs with known results. Groups have five peers, and log entries start at index 11.
+/// </summary>
 public sealed class RecoveryPlanTests
 {
     private const long Base = 10;
     private static readonly PeerId[] Five = [.. Enumerable.Range(1, 5).Select(id => new PeerId(id))];
 
     [Fact]
-    public void The_longer_log_of_the_later_term_is_taken_and_its_end_is_only_perhaps_committed()
+    public void The_log_with_the_later_term_is_chosen_and_its_tail_counts_as_possibly_committed()
     {
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1, 2), Peer(2, commit: 12, 1, 1));
 
@@ -30,7 +32,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_longer_log_of_an_older_term_is_dropped_from_where_it_differs()
+    public void A_longer_log_with_an_older_term_is_dropped_from_the_first_conflicting_entry()
     {
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1, 1, 1), Peer(2, commit: 11, 1, 2));
 
@@ -40,9 +42,10 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_log_of_a_later_term_that_lacks_what_is_certainly_committed_is_not_the_best()
+    public void A_log_with_a_later_term_is_not_chosen_if_it_lacks_a_committed_entry()
     {
-        // Raft figure 8: peer 2 led in term 3 and wrote 12 alone; the leader of term 4 committed the older 12 of term 2.
+        // Figure 8 of the Raft paper. Peer 2 led in term 3 and wrote entry 12 only to its own log. The leader of term 4
+        // committed the older entry 12 from term 2.
         RecoveryPlan plan = Plan(Peer(1, commit: 12, 1, 2), Peer(2, commit: 11, 1, 3, 3));
 
         Assert.Equal(new PeerId(1), plan.Best.Key.Peer);
@@ -52,7 +55,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_survivor_that_is_behind_takes_what_a_snapshot_of_another_has()
+    public void A_survivor_with_a_newer_snapshot_is_chosen_over_a_lagging_survivor()
     {
         Survivor ahead = Peer(2, Base + 5, commit: Base + 5, new Term(2));
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1), ahead);
@@ -62,7 +65,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void Of_several_groups_one_is_said_and_planned_by_itself()
+    public void A_database_with_several_groups_requires_a_group_and_each_is_planned_separately()
     {
         Survivor first = Peer(1, commit: 11, 1, 1), other = Peer(1, commit: 11, 1);
         (int one, int two) = (first.Key.Group, first.Key.Group + 1);
@@ -77,14 +80,14 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_quorum_needs_nothing_to_be_rebuilt()
+    public void Three_survivors_of_five_still_have_a_quorum()
     {
         RecoveryPlan plan = Plan(Peer(1, 11, 1), Peer(2, 11, 1), Peer(5, 11, 1));
         Assert.Equal((true, false), (plan.HasQuorum, plan.LostCouldCommit));
     }
 
     [Fact]
-    public async Task A_peer_whose_database_went_back_in_time_is_no_part_of_a_quorum_but_its_log_may_be_the_best()
+    public async Task A_rolled_back_peer_does_not_count_toward_the_quorum_but_its_log_can_be_chosen()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("witness-");
         try
@@ -107,7 +110,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_peer_whose_storage_the_group_does_not_list_is_no_part_of_a_quorum()
+    public void A_peer_with_an_unlisted_storage_id_does_not_count_toward_the_quorum()
     {
         Survivor replaced = Peer(5, 11, 1);
         replaced = replaced with { Stored = replaced.Stored with { StorageId = new Guid("99999999-0000-0000-0000-000000000000") } };
@@ -117,7 +120,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void Of_four_voters_two_lost_ones_could_commit_nothing_alone()
+    public void Two_lost_voters_of_four_could_not_have_committed_on_their_own()
     {
         PeerId[] four = [.. Five.Take(4)];
         RecoveryPlan plan = Plan(Peer(1, 11, four, 1), Peer(2, 11, four, 1));
@@ -125,7 +128,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void What_does_not_belong_together_is_refused_by_name()
+    public void Mixed_clusters_duplicate_peers_and_missing_peers_are_rejected_with_the_reason()
     {
         Survivor one = Peer(1, 11, 1);
         Assert.Contains("different clusters", Refusal([one], [one with { ClusterId = Guid.Empty }]), StringComparison.Ordinal);
@@ -137,7 +140,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_level_that_this_program_does_not_know_is_refused_by_name()
+    public void An_unsupported_feature_level_is_rejected_with_advice_to_use_a_later_version()
     {
         Survivor one = Peer(1, 11, 1);
         var raise = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = FeatureLevels.Known + 1 } };
@@ -162,7 +165,10 @@ public sealed class RecoveryPlanTests
 
     private static Survivor Peer(long id, long commit, params long[] terms) => Peer(id, commit, Five, terms);
 
-    /// <param name="terms">Of the entries from 11 on; each puts its index under one key.</param>
+    /// <summary>
+    /// Creates a survivor whose log entries start at index 11. Each entry writes its index to the same key.
+    /// </summary>
+    /// <param name="terms">The term of each entry.</param>
     private static Survivor Peer(long id, long commit, PeerId[] voters, params long[] terms)
     {
         Survivor blank = Peer(id, Base, commit, new Term(1), voters);
@@ -170,7 +176,7 @@ public sealed class RecoveryPlanTests
         return blank with { Stored = blank.Stored with { Entries = entries } };
     }
 
-    /// <summary>With a snapshot and no entries.</summary>
+    /// <summary>Creates a survivor that has a snapshot and no log entries.</summary>
     private static Survivor Peer(long id, long index, long commit, Term term, PeerId[]? voters = null)
     {
         voters ??= Five;

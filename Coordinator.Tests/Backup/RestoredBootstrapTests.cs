@@ -6,7 +6,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>What a founder decides of a cluster that is restored, and what each silo makes of its own files by that.</summary>
+/// <summary>
+/// Tests what the bootstrapping silo decides for a restored cluster, and how each silo builds its peers from that
+/// decision and its own snapshot files.
+/// </summary>
 public sealed class RestoredBootstrapTests
 {
     private const int Groups = 2;
@@ -15,7 +18,7 @@ public sealed class RestoredBootstrapTests
     private static readonly StoredSilo[] Silos = [.. "abc".Select(id => new StoredSilo($"{id}", Guid.NewGuid(), null))];
 
     [Fact]
-    public void Each_silo_makes_the_same_first_states_with_its_own_storage()
+    public void Every_silo_creates_the_same_initial_states_with_its_own_storage_ids()
     {
         ClusterBootstrap founded = Found(Restore());
         NewPeer[][] made = [.. Silos.Select(silo => RestoredBootstrap.PeersOf(founded, silo, Restore()).ToArray())];
@@ -36,7 +39,7 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void A_silo_that_is_listed_with_another_storage_has_no_part()
+    public void A_silo_is_listed_only_if_both_its_id_and_its_storage_id_match()
     {
         ClusterBootstrap founded = Found(Restore());
         Assert.All(Silos, silo => Assert.True(GroupBootstrap.Lists(founded, silo)));
@@ -45,7 +48,7 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void A_silo_that_would_make_another_state_makes_none()
+    public void A_silo_whose_files_produce_a_different_initial_state_fails_to_start()
     {
         GroupStartException refused = Assert.Throws<GroupStartException>(
             () => RestoredBootstrap.PeersOf(Found(Restore()), Silos[1], Restore("green")));
@@ -53,7 +56,7 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void What_two_silos_are_to_restore_differently_is_said()
+    public void Differences_between_the_restore_options_of_two_silos_are_reported()
     {
         RestoreOrder own = Order(Restore());
         Assert.Null(RestoreAgreement.Between("c", Order(Restore()), own));
@@ -68,7 +71,7 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void Who_has_no_first_peer_to_make_needs_no_file()
+    public void A_silo_that_hosts_no_initial_peer_needs_no_snapshot_file()
     {
         ClusterBootstrap restored = Found(Restore());
         Assert.Null(RestoreAgreement.With(restored, own: null, isListed: false));
@@ -86,7 +89,8 @@ public sealed class RestoredBootstrapTests
 
     private static RestoreOrder Order(ClusterRestore restore) => RestoredBootstrap.OrderOf(restore)!;
 
-    /// <param name="colour">In group 1.</param>
+    /// <summary>Creates a restore of two groups.</summary>
+    /// <param name="colour">The value of the key in group 1.</param>
     private static ClusterRestore Restore(string colour = "blue") => new()
     {
         Files =

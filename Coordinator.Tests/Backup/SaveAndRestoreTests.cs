@@ -14,7 +14,10 @@ using Npgsql;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>Groups on a real PostgreSQL: one is saved, or loses its quorum, and another is made of what was kept.</summary>
+/// <summary>
+/// Tests, on a real PostgreSQL server, restoring a group from a snapshot and rebuilding a group that has lost its
+/// quorum.
+/// </summary>
 public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private static readonly TimeSpan HoldBack = TimeSpan.FromSeconds(6);
@@ -22,7 +25,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     private readonly PostgresServer _server = server;
 
     [Fact]
-    public async Task A_restored_group_has_the_configuration_and_grants_later_and_higher()
+    public async Task A_restored_group_keeps_the_configuration_and_grants_higher_tokens_after_the_grace_period()
     {
         CommandAnswer put = await PutAsync("colour");
         long session = await CreateSessionAsync(ttlUs: 2_000_000);
@@ -36,7 +39,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         GroupGateway gateway = after.Group.Gateway;
         Assert.NotEqual(Silo.ClusterId, after.Silo.ClusterId);
 
-        // The one before still holds it, for all that it knows.
+        // The previous holder still believes that it holds the lock.
         Assert.Equal(ErrorCode.SessionNotFound, (await AcquireAsync(gateway, session, wait: 0)).Result.Error);
         long next = await CreateSessionAsync(gateway);
         Assert.Equal(ErrorCode.GrantsHeldBack, (await AcquireAsync(gateway, next, wait: 0)).Result.Error);
@@ -50,7 +53,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
             new Query { GetConfig = new GetConfig { Key = "colour" }, SeenIndex = token }, CancellationToken.None);
         Assert.Equal("colour", read.Entries[0].Value.ToStringUtf8());
         Assert.True(read.Position.Revision > put.Result.Revision);
-        // A client of the group before that goes on with its watch is told that it has missed something.
+        // A client that resumes a watch from the original group learns that it has missed changes.
         await foreach (WatchPage page in gateway.WatchAsync(
             new Watch { Config = new WatchConfig { Key = "colour", FromRevision = put.Result.Revision + 1 } }, CancellationToken.None))
         {
@@ -60,7 +63,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task What_was_acknowledged_before_the_request_is_in_the_snapshot()
+    public async Task A_snapshot_contains_every_write_acknowledged_before_it_was_requested()
     {
         for (int i = 0; i < 20; i++)
         {
@@ -72,7 +75,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task One_snapshot_is_sent_at_a_time()
+    public async Task Only_one_snapshot_is_sent_at_a_time()
     {
         using (SavedGroup first = await Gateway.SaveAsync(0, CancellationToken.None))
         {
@@ -87,13 +90,13 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task A_request_that_is_abandoned_makes_room_for_the_next()
+    public async Task A_canceled_snapshot_request_does_not_block_the_next_request()
     {
         using (CancellationTokenSource left = new())
         {
             Task<SavedGroup> abandoned = Gateway.SaveAsync(0, left.Token);
             await left.CancelAsync();
-            // It may have been taken first.
+            // The snapshot may have been taken before the cancellation.
             try
             {
                 (await abandoned).Dispose();
@@ -112,7 +115,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task A_database_with_a_cluster_is_not_restored_into()
+    public async Task Restoring_into_a_database_that_already_has_a_cluster_is_rejected()
     {
         SnapshotFile file = await SaveAsync();
         await using Restored after = await RestoreAsync(file);
@@ -125,7 +128,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_group_that_lost_two_of_three_peers_is_rebuilt_of_the_one_that_is_left(bool isBehind)
+    public async Task A_group_that_lost_two_of_three_peers_is_rebuilt_from_the_survivor(bool isBehind)
     {
         for (int i = 0; i < 5; i++)
             await PutAsync($"key-{i}");
@@ -147,13 +150,13 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         await using Restored after = await RestoreAsync(file);
         QueryAnswer listed = await after.Group.Gateway.QueryAsync(
             new Query { ListConfig = new ListConfig { Prefix = "key-" } }, CancellationToken.None);
-        // Only what the lost ones alone had is missing.
+        // Only the entries that existed solely on the lost peers are missing.
         Assert.Equal(isBehind ? 4 : 5, listed.Entries.Count);
         Assert.True(listed.Position.Revision > file.Header.Revision);
     }
 
     [Fact]
-    public async Task A_damaged_peer_is_named_and_the_others_are_a_quorum()
+    public async Task A_damaged_peer_is_reported_and_the_remaining_peers_form_a_quorum()
     {
         await PutAsync("key");
         await UntilAllHaveTheLogAsync();
@@ -167,7 +170,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task A_silo_that_runs_is_not_read()
+    public async Task Recovery_rejects_the_database_of_a_running_silo()
     {
         var refused = await Assert.ThrowsAsync<RecoveryException>(ReadAsync);
         Assert.Contains("in use", refused.Message, StringComparison.Ordinal);
@@ -176,7 +179,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     private Task<SurvivingDatabase> ReadAsync() =>
         SurvivorReader.ReadAsync("the database", ConnectionString, CancellationToken.None);
 
-    /// <summary>The peer as it was before its last put: all that it knew to be committed is left.</summary>
+    /// <summary>Truncates the peer's log to just before its last put, and lowers its commit index to match.</summary>
     private async Task CutTailAsync(long peer)
     {
         await using NpgsqlConnection connection = await ConnectAsync();
@@ -195,7 +198,9 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
             """);
     }
 
-    /// <summary>A put needs two of them: the third one may come later.</summary>
+    /// <summary>
+    /// Waits until all peers have the same last index. A put needs only two peers, so the third can lag.
+    /// </summary>
     private async Task UntilAllHaveTheLogAsync()
     {
         using var patience = new CancellationTokenSource(Patience);

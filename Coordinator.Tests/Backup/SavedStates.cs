@@ -8,7 +8,7 @@ using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>States as they are saved, and their files' bytes.</summary>
+/// <summary>Creates saved states and snapshot files for tests.</summary>
 internal static class SavedStates
 {
     public static SavedState Of(CoordinationState state)
@@ -18,7 +18,7 @@ internal static class SavedStates
         return SavedState.Of(state, bytes.WrittenMemory);
     }
 
-    /// <summary>A group with a key, a session and a lock.</summary>
+    /// <summary>Returns the state of a group with one key, one session and one lock.</summary>
     public static SavedState Small()
     {
         var group = new Group(CoordinationState.Create(
@@ -29,8 +29,8 @@ internal static class SavedStates
         return Of(group.State);
     }
 
-    /// <summary>Of one of several groups, with one key.</summary>
-    /// <param name="isHeld">Somebody holds a lock, for ten seconds after the last sign of life.</param>
+    /// <summary>Creates the snapshot file of one group of a cluster, with one key.</summary>
+    /// <param name="isHeld">Whether a session with a TTL of ten seconds holds a lock.</param>
     public static SnapshotFile FileOf(int group, Guid cluster, string key, string value = "blue", bool isHeld = false)
     {
         var made = new Group(CoordinationState.Create(
@@ -42,7 +42,9 @@ internal static class SavedStates
         return SnapshotFile.Parse(FileOf(Of(made.State)));
     }
 
-    /// <summary>A key that belongs to the group in a cluster of so many.</summary>
+    /// <summary>
+    /// Returns a key that maps to <paramref name="group"/> in a cluster with the given number of groups.
+    /// </summary>
     public static string KeyOf(int group, int groups) => GroupNames.In(group, groups) + "/colour";
 
     public static byte[] FileOf(SavedState state) => [.. SnapshotFile.PiecesOf(state).SelectMany(piece => piece.ToArray())];

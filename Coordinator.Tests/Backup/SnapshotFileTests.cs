@@ -5,23 +5,24 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>The file's format, and that no damage to it goes unnoticed.</summary>
+/// <summary>Tests the snapshot file format and the detection of corrupt files.</summary>
 public sealed class SnapshotFileTests
 {
-    // Of the state with a key, a session and a lock: it may never change, or files that are kept can't be read any more.
+    // The header of a state with one key, one session and one lock. It must never change, or existing snapshot files
+    // become unreadable.
     private static readonly string HeaderOfFormat1 =
         "436F6F7264696E61746F7220736E617073686F74" // "Coordinator snapshot"
         + "01000000" // format version
         + "8C1F6A520F0E4BB49B2E1DE7A3A6A001" // cluster id
         + "03000000" // group
-        + $"{FeatureLevels.Known:X2}000000" // feature level, of a group that this program has made
+        + $"{FeatureLevels.Known:X2}000000" // feature level of a group that this build created
         + "EB03000000000000" // index 1003
         + "0300000000000000" // term
         + "F501000000000000" // revision 501
         + "80841E0000000000"; // log time, 2 s
 
     [Fact]
-    public void The_header_of_format_1_is_what_it_was()
+    public void The_header_of_format_1_is_unchanged()
     {
         SavedState saved = SavedStates.Small();
         byte[] file = SavedStates.FileOf(saved);
@@ -33,7 +34,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void What_was_written_is_read_again()
+    public void A_snapshot_file_round_trips()
     {
         SavedState saved = SavedStates.Small();
         var read = SnapshotFile.Parse(SavedStates.FileOf(saved));
@@ -44,7 +45,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void A_file_larger_than_a_piece_is_whole_too()
+    public void A_file_that_spans_several_pieces_round_trips()
     {
         var group = new State.Group();
         for (int i = 0; i < 20; i++)
@@ -55,7 +56,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void Every_flipped_bit_is_noticed()
+    public void A_flipped_bit_in_any_byte_is_detected()
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         for (int i = 0; i < file.Length; i++)
@@ -67,7 +68,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void Every_truncation_and_every_addition_is_noticed()
+    public void Truncation_and_appended_bytes_are_detected()
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         for (int length = 0; length < file.Length; length++)
@@ -83,7 +84,7 @@ public sealed class SnapshotFileTests
     [InlineData(56)] // term
     [InlineData(64)] // revision
     [InlineData(72)] // log time
-    public void A_header_of_another_state_is_refused_though_the_checksum_is_right(int at)
+    public void A_header_that_does_not_match_the_state_is_rejected_despite_a_valid_checksum(int at)
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         file[at] ^= 1;
@@ -92,7 +93,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void What_is_wrong_is_named()
+    public void The_error_message_identifies_the_kind_of_corruption()
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         Assert.Contains("no snapshot file", MessageOf(new byte[200]), StringComparison.Ordinal);

@@ -4,11 +4,11 @@ using Coordinator.Benchmarks.Compare;
 
 namespace Coordinator.Tests.Benchmarks;
 
-/// <summary>What the comparison with etcd makes of its words and of its figures.</summary>
+/// <summary>Tests the argument parsing and reports of the benchmark that compares Coordinator with etcd.</summary>
 public sealed class CompareTests
 {
     [Fact]
-    public void Options_choose_rows_by_name_with_all_their_numbers_of_workers()
+    public void Selecting_a_row_by_name_includes_all_of_its_worker_counts()
     {
         CompareOptions? options = CompareOptions.Parse(["--rows", "lock,cas", "--seconds", "2", "--hosts", "cluster"], out _);
 
@@ -22,16 +22,16 @@ public sealed class CompareTests
     [InlineData("0 is not a number from 1 to 600", "--seconds", "0")]
     [InlineData("There is no option --fast", "--fast", "yes")]
     [InlineData("--json has no value", "--json")]
-    public void Words_that_are_not_understood_are_named(string problem, params string[] words)
+    public void Invalid_arguments_are_named_in_the_error(string problem, params string[] words)
     {
         Assert.Null(CompareOptions.Parse(words, out string said));
         Assert.Contains(problem, said, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void The_ratio_is_the_median_of_the_rounds_in_which_both_had_the_same_machine()
+    public void The_ratio_is_the_median_of_the_per_round_ratios()
     {
-        // The second round was disturbed, for both.
+        // Background load slowed both systems in the second round.
         RowResult result = RowResult.OfRivals(
             new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000)), (Rate(300), Rate(150)), (Rate(1900), Rate(1000))]);
 
@@ -44,7 +44,7 @@ public sealed class CompareTests
     }
 
     [Fact]
-    public void A_plot_has_two_lines_for_each_rival()
+    public void A_plot_has_two_lines_for_each_compared_system()
     {
         RowResult few = RowResult.OfRivals(new Row("lock", 1), "orleans", [(Rate(20), Rate(10))]);
         RowResult many = RowResult.OfRivals(new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000))]);

@@ -3,14 +3,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Waits, cancels and releases (rule 16), and the client's own line.</summary>
+/// <summary>Tests waiting, cancellation and release (rule 16), and the client's local queue.</summary>
 public sealed class AcquireTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void The_wait_is_what_is_left_of_it_when_the_request_is_first_sent()
+    public void An_acquire_is_first_sent_with_the_remaining_wait_time()
     {
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         _host.Pass(TimeSpan.FromSeconds(2));
@@ -20,7 +20,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_wait_that_ended_before_anything_could_be_sent_is_still_owed_a_try()
+    public void An_acquire_whose_wait_elapsed_before_it_was_sent_is_still_tried_once()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(1)));
         _host.Pass(TimeSpan.FromSeconds(1.5));
@@ -33,14 +33,14 @@ public sealed class AcquireTests
     [Theory]
     [InlineData(-1, -1)]
     [InlineData(0, 0)]
-    public void An_unbounded_wait_and_a_try_are_sent_as_such(int waitMilliseconds, long waitMicroseconds)
+    public void Infinite_and_zero_waits_are_sent_unchanged(int waitMilliseconds, long waitMicroseconds)
     {
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromMilliseconds(waitMilliseconds));
         Assert.Equal(waitMicroseconds, frame.Command.AcquireLock.WaitUs);
     }
 
     [Fact]
-    public void Not_acquired_is_told_on_the_silos_word()
+    public void An_acquire_completes_as_not_acquired_when_the_server_reports_it()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Answer(frame, new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
@@ -48,7 +48,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_queued_answer_ends_nothing()
+    public void A_queued_response_does_not_complete_the_acquire()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Answer(frame, Outcome.Queued);
@@ -58,7 +58,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void When_the_silo_is_silent_at_the_waits_end_not_acquired_is_told_only_after_cancelled()
+    public void If_the_server_is_unresponsive_at_the_timeout_not_acquired_is_reported_only_after_the_cancel()
     {
         var (caller, cancel) = TimeOut();
         Assert.False(cancel.Command.CancelWait.ReleaseIfGranted);
@@ -70,7 +70,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_grant_that_came_before_the_cancel_is_handed_out()
+    public void A_grant_that_precedes_the_cancel_is_returned_to_the_caller()
     {
         var (caller, cancel) = TimeOut();
         _host.Answer(cancel, Outcome.Granted, 42);
@@ -78,7 +78,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_cancel_is_repeated_over_links_until_answered()
+    public void A_cancel_is_retried_across_connections_until_it_gets_a_response()
     {
         var (caller, cancel) = TimeOut();
         _host.Disconnect();
@@ -94,7 +94,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_caller_that_cancels_is_told_at_once_and_the_wait_is_withdrawn()
+    public void A_canceled_acquire_completes_immediately_and_its_wait_is_withdrawn()
     {
         var (operation, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
@@ -108,7 +108,7 @@ public sealed class AcquireTests
     [Theory]
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
-    public void A_grant_that_the_cancel_gave_back_needs_nothing_more(Outcome outcome)
+    public void A_grant_that_the_cancel_released_needs_no_separate_release(Outcome outcome)
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
@@ -120,13 +120,13 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_grant_that_its_cancel_did_not_find_is_released()
+    public void A_grant_that_the_cancel_did_not_find_is_released_separately()
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
         _host.Answer(frame, Outcome.Granted, 42);
-        // Until the cancel is answered, the cluster keeps the acquire's result for it.
+        // The cluster keeps the result of the acquire until the cancel has a response.
         _host.Submit(new AcquireOperation("another", TimeSpan.Zero));
         ClientFrame other = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(frame.Command.RequestId, other.Command.AnsweredBelow);
@@ -139,7 +139,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_grant_found_by_a_cancel_after_the_caller_left_is_released()
+    public void A_grant_found_by_a_cancel_after_the_caller_canceled_is_released()
     {
         AcquireOperation? operation = null;
         var (_, cancel) = TimeOut(started => operation = started);
@@ -149,13 +149,14 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_cancel_that_finds_nothing_sends_the_acquire_ahead_of_the_next_cancel()
+    public void If_a_cancel_finds_no_wait_the_acquire_is_resent_before_the_next_cancel()
     {
         var (operation, _, acquire) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Answer(acquire, ErrorCode.NoQuorum);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        // An earlier sending may still be on its way to the log. Sent again, it has an answer or can be cancelled.
+        // An earlier copy of the acquire may still reach the log. After it is resent, the acquire either has a result
+        // or can be canceled.
         _host.Answer(cancel, ErrorCode.NotWaiting);
         Assert.Equal(acquire, _host.Take());
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
@@ -166,7 +167,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_caller_that_cancels_before_anything_was_sent_leaves_no_trace()
+    public void An_acquire_canceled_before_it_was_sent_leaves_no_request_or_timer()
     {
         AcquireOperation operation = new("a", FiveSeconds);
         object caller = _host.Submit(operation);
@@ -178,7 +179,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_cancel_after_the_grant_ends_neither_the_hold_nor_anything_else()
+    public void Canceling_after_the_grant_has_no_effect()
     {
         var (operation, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Answer(frame, Outcome.Granted, 42);
@@ -188,7 +189,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_session_lost_while_waiting_costs_the_place_and_the_wait_goes_on_in_the_next()
+    public void An_acquire_whose_session_is_lost_while_waiting_is_queued_again_in_a_new_session()
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -201,7 +202,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_session_lost_after_the_waits_end_means_not_acquired()
+    public void An_acquire_whose_session_is_lost_after_the_timeout_completes_as_not_acquired()
     {
         var (caller, _) = TimeOut();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -210,7 +211,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void Even_an_unbounded_wait_ends_when_the_cluster_stays_away()
+    public void An_infinite_wait_times_out_if_the_cluster_stays_unavailable()
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Disconnect();
@@ -226,7 +227,7 @@ public sealed class AcquireTests
     [InlineData(1, 2)]
     [InlineData(5, 5)]
     [InlineData(60, 10)]
-    public void A_wait_that_never_reaches_the_cluster_ends_when_its_caller_said(int wait, int end)
+    public void An_acquire_that_never_reaches_the_cluster_times_out_after_its_wait_clamped_to_2_to_10_seconds(int wait, int end)
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(wait)));
         _host.Disconnect("refused");
@@ -237,7 +238,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void Who_stands_in_the_clients_own_line_is_told_too_that_the_cluster_is_away()
+    public void Callers_in_the_local_queue_also_time_out_when_the_cluster_is_unavailable()
     {
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         object early = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
@@ -257,7 +258,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_wait_during_which_the_cluster_is_gone_ends_soon_after_its_time()
+    public void An_acquire_that_loses_its_connection_times_out_soon_after_its_wait_elapses()
     {
         var (_, caller, _) = _host.StartAcquire(TimeSpan.FromSeconds(1));
         _host.Disconnect();
@@ -268,7 +269,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_wait_that_someone_else_cancelled_is_asked_for_anew()
+    public void A_wait_that_another_party_canceled_is_requested_again()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Answer(frame, Outcome.Cancelled);
@@ -280,7 +281,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_release_is_repeated_until_answered_even_after_its_caller_was_let_go()
+    public void A_release_is_retried_across_errors_and_reconnects_until_it_is_confirmed()
     {
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
@@ -299,7 +300,7 @@ public sealed class AcquireTests
     [InlineData(ErrorCode.LockNotHeld)]
     [InlineData(ErrorCode.LockNotFound)]
     [InlineData(ErrorCode.SessionNotFound)]
-    public void A_release_of_what_is_not_held_has_done_its_work(ErrorCode error)
+    public void Releasing_a_lock_that_is_not_held_succeeds(ErrorCode error)
     {
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
@@ -308,7 +309,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_release_refused_for_another_reason_is_asked_for_under_a_new_id()
+    public void A_release_rejected_for_another_reason_is_retried_with_a_new_request_id()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Submit(new ReleaseOperation(holding));
@@ -320,7 +321,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_second_release_of_the_same_holding_sends_nothing()
+    public void A_second_release_of_the_same_grant_sends_nothing()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Submit(new ReleaseOperation(holding));
@@ -331,7 +332,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void Callers_of_one_client_stand_in_line_and_the_next_is_sent_right_after_the_release()
+    public void Callers_of_one_client_queue_locally_and_the_next_acquire_is_sent_right_after_the_release()
     {
         var (holding, _) = _host.AcquireNow();
         object second = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
@@ -345,7 +346,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_that_overtook_the_release_before_it_is_asked_for_anew()
+    public void An_acquire_that_overtook_the_preceding_release_is_retried()
     {
         var (holding, _) = _host.AcquireNow();
         object next = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
@@ -358,7 +359,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void In_the_clients_own_line_a_try_is_refused_at_once_and_a_wait_at_its_end()
+    public void In_the_local_queue_a_zero_wait_fails_immediately_and_a_timed_wait_fails_at_its_timeout()
     {
         _host.AcquireNow();
         object tried = _host.Submit(new AcquireOperation("orders/42", TimeSpan.Zero));
@@ -372,7 +373,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void The_name_stays_taken_until_a_withdrawn_acquire_is_settled()
+    public void The_next_acquire_of_a_name_waits_until_the_cancel_of_the_previous_one_is_confirmed()
     {
         var (operation, _, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
@@ -383,7 +384,9 @@ public sealed class AcquireTests
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
-    /// <summary>An acquire whose silo says nothing at the end of the wait, but answers keep-alives.</summary>
+    /// <summary>
+    /// Runs an acquire until it times out. The server responds to keep-alives but not to the acquire.
+    /// </summary>
     private (object Caller, ClientFrame Cancel) TimeOut(Action<AcquireOperation>? started = null)
     {
         var (operation, caller, _) = _host.StartAcquire(FiveSeconds);

@@ -3,11 +3,11 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Containers, and using blocks, that can't await.</summary>
+/// <summary>Tests synchronous disposal, for service containers and <c>using</c> blocks that cannot await.</summary>
 public sealed class BlockingDisposeTests
 {
     [Fact]
-    public async Task A_container_that_is_disposed_of_synchronously_ends_all_that_it_owns_also_on_a_thread_with_a_context()
+    public async Task Synchronous_container_disposal_ends_locks_and_sessions_even_with_a_synchronization_context()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         ServiceProvider services = new ServiceCollection()
@@ -33,11 +33,11 @@ public sealed class BlockingDisposeTests
     }
 
     [Fact]
-    public void All_that_can_be_disposed_of_can_be_so_without_awaiting() => Assert.All(
+    public void Every_public_IAsyncDisposable_type_also_implements_IDisposable() => Assert.All(
         typeof(CoordinatorClient).Assembly.GetExportedTypes().Where(type => type.IsAssignableTo(typeof(IAsyncDisposable))),
         type => Assert.True(type.IsAssignableTo(typeof(IDisposable)), type.Name));
 
-    /// <summary>Of a thread that waits: what is posted to it is never run.</summary>
+    /// <summary>Simulates the synchronization context of a blocked thread, which never runs posted callbacks.</summary>
     private sealed class BusyContext : SynchronizationContext
     {
         public override void Post(SendOrPostCallback d, object? state)

@@ -6,9 +6,9 @@ namespace Coordinator.Tests.Client;
 public sealed class BlockingWebSocketTests
 {
     [Fact]
-    public void A_part_of_a_message_breaks_the_silence()
+    public void Receiving_part_of_a_message_resets_the_idle_time()
     {
-        // The first 20,000 bytes of a message of 60,000.
+        // The first 20,000 bytes of a 60,000-byte message.
         byte[] part = [0x82, 126, 60_000 >> 8, 60_000 & 0xff, .. new byte[20_000]];
         using MemoryStream silo = new(part);
         using BlockingWebSocket socket = new(silo, [], TimeSpan.Zero, TimeSpan.Zero, () => { }, () => { });

@@ -9,17 +9,20 @@ using ConfigEntryOf = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The thread pool is the user's: blocking work in it costs no lock, and blocked callers are answered.</summary>
+/// <summary>
+/// Checks that the client does not depend on the thread pool. Blocking work in the pool must not cost a lock, and
+/// blocked callers must still get their results.
+/// </summary>
 public sealed class BlockingWorkTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public Task A_program_whose_pool_is_full_of_blocking_work_keeps_its_lock() => HoldAsync(TimeSpan.FromSeconds(1), async (silo, program) =>
+    public Task An_application_keeps_its_lock_while_its_thread_pool_is_starved() => HoldAsync(TimeSpan.FromSeconds(1), async (silo, program) =>
     {
         int keepAlives = 0;
         TaskCompletionSource many = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        // Three in each life of three seconds: so many are more than two lives.
+        // The client sends three keep-alives per three-second TTL, so seven keep-alives span more than two TTLs.
         silo.Intercept = (frame, _) =>
         {
             if (frame.KeepAlive is not null && Interlocked.Increment(ref keepAlives) == 7)
@@ -36,12 +39,12 @@ public sealed class BlockingWorkTests
     });
 
     [Fact]
-    public Task A_program_whose_pool_is_full_hears_of_a_loss_before_somebody_else_has_the_lock() => HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
+    public Task An_application_with_a_starved_thread_pool_learns_of_a_loss_before_the_lock_is_granted_again() => HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
     {
         await using CoordinatorClient next = new(new CoordinatorClientOptions
         {
             Endpoints = [silo.Address],
-            // Its keep-alives move the silo's clock on.
+            // This client's keep-alives advance the fake server's clock.
             SessionTtl = TimeSpan.FromSeconds(6),
         });
         long holder = silo.Look(cluster => cluster.Held.Single().Session);
@@ -54,7 +57,7 @@ public sealed class BlockingWorkTests
     });
 
     [Fact]
-    public async Task More_callers_than_the_pool_has_threads_may_block_until_they_are_answered()
+    public async Task Blocking_callers_complete_even_if_they_outnumber_the_thread_pool_threads()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         using UserProcess program = UserProcess.Start("callers", silo.Address);
@@ -62,7 +65,7 @@ public sealed class BlockingWorkTests
     }
 
     [Fact]
-    public async Task What_a_caller_awaits_never_goes_on_upon_the_clients_own_threads()
+    public async Task Caller_continuations_never_run_on_the_client_threads()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
@@ -87,9 +90,9 @@ public sealed class BlockingWorkTests
     }
 
     [Fact]
-    public void Every_method_that_others_wait_for_leaves_the_clients_threads_to_the_client()
+    public void Every_awaitable_client_method_uses_the_builder_that_keeps_continuations_off_client_threads()
     {
-        // These give their caller the task of another one of these.
+        // These methods return the task of another method that uses the builder.
         string[] passedOn =
         [
             "CoordinatorLocks.AcquireAsync", "CoordinatorLocks.TryAcquireAsync", "CoordinatorReaderWriterLocks.AcquireReadLockAsync",
@@ -98,16 +101,16 @@ public sealed class BlockingWorkTests
             "CoordinatorConfiguration.PutJsonAsync", "CoordinatorClient.DisposeAsync", "CoordinatorSession.DisposeAsync",
             "HoldingHandle.DisposeAsync", "LeaseHandle.DisposeAsync", "KeptKey.DisposeAsync",
             "CoordinatorJobs.PauseAsync", "CoordinatorJobs.ResumeAsync", "CoordinatorJobs.RunNowAsync", "CoordinatorJobs.RemoveAsync", "JobRun.EndAsync",
-            // What goes on in these is their caller's own work, or needs the thread pool as any other work does.
+            // These methods run the caller's own work, or need the thread pool like any other work.
             "HoldingHandle.RunAsync", "LeaseHandle.RunAsync", "KeptKey.get_Kept",
-            // The client's own methods wait for these.
+            // Only the client's own methods await these.
             "CoordinatorHoldings.AcquireAsync", "CoordinatorHoldings.TryAcquireAsync", "CoordinatorConfiguration.WriteAsync",
         ];
         string[] wrong =
         [
             .. typeof(CoordinatorClient).Assembly.GetExportedTypes()
                 .SelectMany(type => type.GetMethods(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.DeclaredOnly))
-                // Those of the other packages see what is internal too.
+                // The other packages can also call internal methods.
                 .Where(method => (method.IsPublic || method.IsAssembly) && method.ReturnType.Name.Contains("Task", StringComparison.Ordinal)
                     && method.GetCustomAttribute<AsyncMethodBuilderAttribute>()?.BuilderType.Namespace != typeof(CallerTask).Namespace)
                 .Select(method => $"{method.DeclaringType!.Name}.{method.Name}").Distinct().Except(passedOn),
@@ -116,7 +119,7 @@ public sealed class BlockingWorkTests
     }
 
     [Fact]
-    public async Task A_callback_that_blocks_holds_up_neither_other_holders_nor_the_client()
+    public async Task A_blocking_LostToken_callback_delays_neither_other_holders_nor_the_client()
     {
         using ManualResetEventSlim unblock = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -137,7 +140,7 @@ public sealed class BlockingWorkTests
                 cluster.End(session);
             return true;
         });
-        // Who is between two connections hears of it by its next keep-alive.
+        // A client that is reconnecting learns of the loss from its next keep-alive.
         foreach (long session in handles.Select(handle => handle.SessionId).Distinct())
             silo.Push(new ServerFrame { SessionEnded = new SessionEnded { SessionId = session } });
         Assert.True(await Task.Run(() => told.Wait(Patience)));
@@ -146,7 +149,7 @@ public sealed class BlockingWorkTests
     }
 
     [Fact]
-    public async Task While_a_silo_takes_nothing_the_clients_other_work_goes_on_and_nothing_is_lost_on_the_way()
+    public async Task While_the_server_stops_reading_the_client_stays_responsive_and_loses_no_data()
     {
         using ManualResetEventSlim read = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -179,10 +182,14 @@ public sealed class BlockingWorkTests
     }
 
     /// <summary>
-    /// What a program that holds "a" goes through. Where it stood still for longer than <paramref name="standstillMax"/>, or its
-    /// silo for a second, the lock may rightly be lost, or that be told too late: then it is done once more.
+    /// Runs a scenario against a process that holds the lock "a". If the process stalls for longer than
+    /// <paramref name="standstillMax"/>, or the server stalls for a second, the lock can legitimately be lost or the
+    /// loss reported late. The scenario is then repeated.
     /// </summary>
-    /// <param name="course">Gives what the program said of its loss, if that was not right.</param>
+    /// <param name="course">
+    /// The scenario. It returns the loss report of the process if the report was unexpected, and otherwise
+    /// <see langword="null"/>.
+    /// </param>
     private static async Task HoldAsync(TimeSpan standstillMax, Func<FakeSilo, UserProcess, Task<string?>> course)
     {
         for (int run = 1; ; run++)

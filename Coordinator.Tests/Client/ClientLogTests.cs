@@ -11,7 +11,7 @@ public sealed class ClientLogTests
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public void Every_event_has_its_message_its_level_and_an_id_that_stays()
+    public void Every_event_is_logged_with_a_message_a_level_and_a_stable_id()
     {
         var log = new RecordedLog();
         ClientEvent[] events =
@@ -48,7 +48,7 @@ public sealed class ClientLogTests
     }
 
     [Fact]
-    public async Task A_client_logs_to_the_factory_that_it_is_given_and_so_do_its_sessions()
+    public async Task A_client_and_its_sessions_log_to_the_configured_logger_factory()
     {
         var log = new RecordedLog();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -63,7 +63,7 @@ public sealed class ClientLogTests
     }
 
     [Fact]
-    public async Task A_long_outage_is_a_warning_or_two_and_not_one_an_attempt()
+    public async Task A_long_outage_logs_at_most_two_warnings_instead_of_one_per_attempt()
     {
         TaskCompletionSource many = new();
         int attempts = 0;
@@ -83,7 +83,7 @@ public sealed class ClientLogTests
     }
 
     [Fact]
-    public async Task A_logger_that_fails_costs_no_lock()
+    public async Task A_logger_that_throws_does_not_cause_a_lock_to_be_lost()
     {
         var log = new RecordedLog(_ => throw new InvalidOperationException("The disk is full."));
         await using FakeSilo silo = await FakeSilo.StartAsync();

@@ -6,13 +6,13 @@ using Coordinator.Tests.Raft;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>docs/client.md lists the options of the client and of an acquire, with their defaults.</summary>
+/// <summary>Checks that docs/client.md lists the client options with their defaults, and the acquire options.</summary>
 public sealed partial class ClientOptionsPageTests
 {
     private static readonly string Page = ProjectFiles.Read("docs/client.md");
 
     [Fact]
-    public void Each_option_of_the_client_is_there_with_its_default()
+    public void Every_client_option_is_documented_with_its_default()
     {
         CoordinatorClientOptions options = new();
         Assert.Equal(
@@ -21,7 +21,7 @@ public sealed partial class ClientOptionsPageTests
     }
 
     [Fact]
-    public void Each_option_of_an_acquire_is_there() => Assert.Equal(
+    public void Every_acquire_option_is_documented() => Assert.Equal(
         OptionsOf<AcquireOptions>().Select(option => option.Name), RowsBelow("## Locks").Select(row => row.Option));
 
     private static IEnumerable<PropertyInfo> OptionsOf<T>() =>

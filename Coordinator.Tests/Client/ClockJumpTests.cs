@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// What only the wall clock has counted: it was set, or the machine was paused. The cluster is asked, and what it doesn't
-/// confirm in a short time is lost (rule 13).
+/// Tests time that passes only on the wall clock, because the clock was set or the machine was paused. The client
+/// queries the cluster and treats anything that is not confirmed quickly as lost (rule 13).
 /// </summary>
 public sealed class ClockJumpTests
 {
@@ -14,7 +14,7 @@ public sealed class ClockJumpTests
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_session_is_asked_for_at_once_and_kept_when_the_cluster_confirms_it()
+    public void A_clock_jump_triggers_an_immediate_keep_alive_and_a_confirmed_session_survives()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -33,7 +33,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void Without_an_answer_it_is_lost_a_second_later_and_the_log_says_why()
+    public void An_unconfirmed_session_is_lost_one_second_after_the_jump_and_the_reason_is_logged()
     {
         _host.AcquireNow();
         _host.Pass(Instant, Hour);
@@ -46,7 +46,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void An_answer_to_what_was_sent_before_the_jump_confirms_nothing_and_gains_no_time()
+    public void A_response_to_a_keep_alive_sent_before_the_jump_does_not_confirm_or_extend_the_session()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -59,7 +59,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_pause_that_ends_before_the_deadline_leaves_the_deadline_where_it_is()
+    public void A_jump_that_stops_short_of_the_deadline_does_not_move_the_deadline()
     {
         _host.AcquireNow();
         _host.Pass(Instant, MachineHost.Validity / 2);
@@ -70,7 +70,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void The_monotonic_clock_is_never_doubted()
+    public void A_session_is_lost_immediately_when_its_monotonic_deadline_passes()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity, Hour);
@@ -78,7 +78,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_grant_that_comes_in_meanwhile_is_handed_out_when_the_session_is_confirmed()
+    public void A_grant_that_arrives_after_a_jump_is_returned_only_once_the_session_is_confirmed()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Pass(Instant, Hour);
@@ -95,7 +95,7 @@ public sealed class ClockJumpTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_lease_is_renewed_at_once_also_one_that_its_holder_renews(bool isRenewed)
+    public void A_clock_jump_renews_a_lease_immediately_even_if_it_is_renewed_manually(bool isRenewed)
     {
         AcquireLeaseOperation acquire = new(new AcquireLease { Name = "l", TtlUs = 10_000_000 }, isRenewed);
         object caller = _host.Submit(acquire);
@@ -116,7 +116,7 @@ public sealed class ClockJumpTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void What_is_left_of_a_maximum_hold_is_read_anew(bool isHeld)
+    public void A_clock_jump_rereads_the_remaining_MaxHold_time_from_the_cluster(bool isHeld)
     {
         Holding holding = HoldForTwoHours();
 
@@ -137,7 +137,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_jump_that_another_thread_has_seen_a_moment_later_is_asked_about_then_and_once()
+    public void A_jump_first_seen_by_another_thread_at_a_later_instant_is_checked_once_at_that_instant()
     {
         Holding holding = HoldForTwoHours();
         TimeSpan look = _host.Options.WallCheckInterval;

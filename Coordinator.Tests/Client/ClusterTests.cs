@@ -3,11 +3,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A group's peers through the client: what is sent, what comes back, and what a lost connection makes of it.</summary>
+/// <summary>
+/// Tests the client's peer management: its requests, the responses and the effect of a lost connection.
+/// </summary>
 public sealed class ClusterTests
 {
     [Fact]
-    public async Task A_group_is_described_and_a_refusal_has_its_code()
+    public async Task DescribeAsync_returns_the_group_and_a_rejected_change_carries_its_error_code()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
@@ -38,7 +40,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task An_addition_whose_answer_is_lost_is_sent_again_with_the_same_nonce()
+    public async Task AddPeer_is_resent_with_the_same_nonce_if_its_response_is_lost()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
@@ -71,7 +73,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task A_change_without_an_answer_is_unknown_and_a_description_is_late()
+    public async Task Without_a_response_a_change_has_an_unknown_outcome_and_a_describe_times_out()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(new CoordinatorClientOptions
@@ -87,7 +89,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task What_can_be_no_peer_and_no_group_is_not_sent()
+    public async Task Invalid_peer_ids_and_group_numbers_are_rejected_before_sending()
     {
         await using CoordinatorClient client = new("http://127.0.0.1:1");
 

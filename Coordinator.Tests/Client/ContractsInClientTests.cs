@@ -3,11 +3,14 @@ using Coordinator.Client;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A program imports the client's namespace alone: the one of the contracts has types of the same names.</summary>
+/// <summary>
+/// Checks that applications need to import only the client namespace. The contracts namespace has types with
+/// conflicting names.
+/// </summary>
 public sealed class ContractsInClientTests
 {
     [Fact]
-    public void Each_enumeration_of_the_contracts_that_the_client_shows_has_all_of_its_values_in_the_clients_namespace()
+    public void Every_contracts_enum_that_the_client_exposes_has_all_its_values_in_the_client_namespace()
     {
         Type[] shown = [.. typeof(CoordinatorClient).Assembly.GetExportedTypes()
             .SelectMany(type => type.GetProperties(BindingFlags.Public | BindingFlags.Instance | BindingFlags.DeclaredOnly))

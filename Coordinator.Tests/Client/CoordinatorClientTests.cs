@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The whole client over real WebSockets, against a silo of the tests' own.</summary>
+/// <summary>Tests the complete client over real WebSockets against a fake server.</summary>
 public sealed class CoordinatorClientTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -20,7 +20,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_client_goes_on_when_its_process_had_no_thread_left_for_a_connection()
+    public async Task A_client_recovers_after_failing_to_start_a_connection_thread()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         int threads = 0;
@@ -37,7 +37,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_group_for_which_there_is_no_thread_costs_the_other_groups_nothing()
+    public async Task Failing_to_start_the_thread_of_one_group_does_not_affect_the_other_groups()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync([new FakeCluster(0), new FakeCluster(1)]);
         string[] names = [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => Scope.Of(name).In(2) == group))];
@@ -51,7 +51,7 @@ public sealed class CoordinatorClientTests
         };
         await using CoordinatorClient client = new(options);
 
-        // Passed on by the first group's loop, which has just heard that there is a second one.
+        // The first group's loop forwards this request, having just learned that a second group exists.
         CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync(names[1], Patience));
 
         Assert.Equal(ErrorCode.Overloaded, refused.Code);
@@ -61,7 +61,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_token_that_takes_longer_than_a_connection_has_is_for_the_next_one()
+    public async Task A_token_that_arrives_after_the_connect_timeout_is_used_for_the_next_attempt()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         int asked = 0;
@@ -78,12 +78,12 @@ public sealed class CoordinatorClientTests
         });
         long from = Stopwatch.GetTimestamp();
         Assert.Null(await client.Configuration.GetAsync("missing"));
-        // One that is older than five seconds is asked for anew.
+        // A token that is older than five seconds is requested again.
         Assert.InRange(asked, 1, 1 + (int)(Stopwatch.GetElapsedTime(from) / TimeSpan.FromSeconds(5)));
     }
 
     [Fact]
-    public async Task A_lock_is_acquired_excludes_others_and_is_released_by_dispose()
+    public async Task An_acquired_lock_excludes_other_callers_and_is_released_on_dispose()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
@@ -107,7 +107,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_handle_can_be_released_again_and_again_and_after_its_client()
+    public async Task A_handle_can_be_released_repeatedly_and_after_its_client_is_disposed()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         CoordinatorClient client = Connect(silo);
@@ -128,7 +128,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Settings_are_put_read_listed_in_pages_and_deleted()
+    public async Task Keys_can_be_put_read_listed_in_pages_and_deleted()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
@@ -152,7 +152,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Of_a_listing_only_the_pages_are_asked_for_that_are_used_each_as_small_as_was_said()
+    public async Task A_listing_requests_only_the_pages_that_are_consumed_and_uses_the_given_page_size()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
@@ -177,7 +177,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task The_largest_values_go_both_ways_while_keep_alives_and_locks_go_on()
+    public async Task Maximum_size_values_round_trip_without_blocking_keep_alives_or_locks()
     {
         RecordedLog log = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -196,7 +196,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task What_is_open_when_the_connection_breaks_is_done_once_all_the_same()
+    public async Task A_request_in_flight_when_the_connection_breaks_is_executed_exactly_once()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
@@ -205,7 +205,7 @@ public sealed class CoordinatorClientTests
         int seen = 0;
         silo.Intercept = (frame, _) =>
         {
-            // The first put is executed and its answer lost with the connection.
+            // The first put is executed, but its response is lost with the connection.
             if (frame.Command?.PutConfig is null || Interlocked.Increment(ref seen) > 1)
                 return false;
             silo.Look(cluster =>
@@ -223,7 +223,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_wait_goes_on_across_a_broken_connection_and_keeps_its_place()
+    public async Task A_waiting_acquire_survives_a_broken_connection_and_keeps_its_position()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
@@ -245,7 +245,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_half_open_connection_is_noticed_and_the_next_silo_takes_over()
+    public async Task A_half_open_connection_is_detected_and_the_client_fails_over_to_the_next_server()
     {
         FakeCluster cluster = new();
         await using FakeSilo first = await FakeSilo.StartAsync(cluster);
@@ -253,7 +253,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
             Endpoints = [first.Address, second.Address],
-            // A quarter of it is what each connection has.
+            // The timeout of each connection is a quarter of this TTL.
             SessionTtl = TimeSpan.FromSeconds(12),
             RequestTimeout = Patience,
         });
@@ -265,7 +265,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_silo_that_never_answers_costs_the_request_time_out_and_tells_what_was_tried()
+    public async Task Requests_to_an_unresponsive_server_time_out_with_its_address_in_the_message()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         silo.IsDeaf = true;
@@ -278,10 +278,10 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_write_left_without_an_answer_is_unknown()
+    public async Task A_write_without_a_response_has_an_unknown_outcome()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        // Long enough for it to be sent.
+        // The timeout is long enough for the write to be sent.
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(3));
         silo.Intercept = (frame, _) => frame.Command?.PutConfig is not null;
         CoordinatorOutcomeUnknownException e = await Assert.ThrowsAsync<CoordinatorOutcomeUnknownException>(
@@ -293,7 +293,7 @@ public sealed class CoordinatorClientTests
     [InlineData(new byte[] { 1, 2, 3 })]
     [InlineData(new byte[] { 255, 255, 255, 255, 0 })]
     [InlineData(new byte[] { 2, 0, 0, 0, 255, 255 })]
-    public async Task What_can_not_be_read_ends_the_connection_and_a_good_one_follows(byte[] garbage)
+    public async Task A_malformed_message_closes_the_connection_and_the_client_reconnects(byte[] garbage)
     {
         RecordedLog log = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -305,7 +305,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_message_over_the_limit_ends_the_connection()
+    public async Task A_message_over_the_size_limit_closes_the_connection()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         silo.Garbage = _ => new byte[Limits.MessageBytesMax + 1];
@@ -316,7 +316,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_cancelled_wait_ends_at_once_and_a_late_grant_is_given_back()
+    public async Task A_canceled_wait_ends_immediately_and_a_late_grant_is_released()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
@@ -331,7 +331,7 @@ public sealed class CoordinatorClientTests
                 queued.TrySetResult();
             if (frame.Command?.CancelWait is null)
                 return false;
-            // Lost on the way: it has to come again.
+            // Drop the first cancel, so that the client has to resend it.
             return cancelSeen.TrySetResult();
         };
         Task<LockHandle> waiting = second.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan, cancellation.Token);
@@ -351,7 +351,7 @@ public sealed class CoordinatorClientTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task After_a_jump_of_the_wall_clock_whoever_asks_for_the_lock_hears_what_the_cluster_says(bool isKept)
+    public async Task After_a_wall_clock_jump_IsHeld_returns_what_the_cluster_confirms(bool isKept)
     {
         ManualTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -365,7 +365,7 @@ public sealed class CoordinatorClientTests
                 return 0;
             });
         }
-        // The client may notice the jump by itself, and ask.
+        // The client may detect the jump on its own and query the server.
         TaskCompletionSource looked = new();
         silo.Intercept = (_, _) => !looked.Task.Wait(Patience);
         time.JumpWall(TimeSpan.FromHours(1));
@@ -379,7 +379,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Whoever_asks_for_a_lock_right_after_a_pause_hears_of_the_loss_though_no_thread_has_noticed_it()
+    public async Task A_handle_checked_right_after_a_pause_reports_the_loss_before_any_thread_has_noticed_it()
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -401,7 +401,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task The_lost_token_fires_while_the_clients_loop_is_blocked_by_its_log()
+    public async Task LostToken_is_canceled_even_while_a_logger_blocks_the_client_loop()
     {
         using ManualResetEventSlim unblock = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -411,7 +411,7 @@ public sealed class CoordinatorClientTests
             options.SessionTtl = TimeSpan.FromSeconds(1);
             options.LoggerFactory = new RecordedLog(level =>
             {
-                // A slow first connection is warned of too.
+                // A slow first connection also logs a warning.
                 if (level < LogLevel.Warning || !acquired.Task.IsCompleted || unblock.IsSet)
                     return;
                 blocked.TrySetResult();
@@ -432,7 +432,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_session_ended_by_the_cluster_takes_its_locks_and_the_next_acquire_has_a_new_one()
+    public async Task A_session_ended_by_the_cluster_loses_its_locks_and_the_next_acquire_opens_a_new_session()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
@@ -458,7 +458,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_hundred_workers_share_one_connection_and_its_messages()
+    public async Task A_hundred_workers_share_one_connection_and_their_requests_are_batched()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
@@ -490,7 +490,7 @@ public sealed class CoordinatorClientTests
         LockHandle b = await other.Locks.AcquireAsync("b", Patience);
         await using CoordinatorClient client = Connect(silo, options => options.OpenRequestsMax = 2);
 
-        // All but the first stand in the client's own line.
+        // All callers but the first wait in the client's local queue.
         Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", Patience))];
         Task<LockHandle> second = client.Locks.AcquireAsync("b", Patience);
         await (await client.Locks.AcquireAsync("c", Patience)).ReleaseAsync();
@@ -504,7 +504,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Bad_names_waits_keys_and_options_are_refused_before_anything_is_sent()
+    public async Task Invalid_names_waits_keys_and_options_are_rejected_before_anything_is_sent()
     {
         await using CoordinatorClient client = new("http://127.0.0.1:1");
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a//b", Patience));
@@ -535,7 +535,7 @@ public sealed class CoordinatorClientTests
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        // Less than 100 ms remain of a second.
+        // These margins leave less than 100 ms of a one-second MaxHold.
         await using CoordinatorClient client = Connect(silo, options =>
         {
             options.TimeProvider = time;
@@ -561,7 +561,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Nobody_listening_is_named_in_the_time_out()
+    public async Task The_timeout_message_names_the_endpoint_that_is_not_listening()
     {
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {

@@ -3,17 +3,23 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A silo that is cut off from the others answers, but for no quorum: it is left while the session lives.</summary>
+/// <summary>
+/// Tests a partitioned server, which still responds but cannot reach a quorum. The client must switch servers before
+/// its session expires.
+/// </summary>
 public sealed class CutOffSiloTests
 {
     private static readonly string[] Two = ["http://one", "http://two"];
 
-    /// <summary>Answers reads of its own state; the rest as <see cref="Refusal"/> says, or not at all.</summary>
+    /// <summary>
+    /// A server that serves serializable reads from its own state. It rejects other requests with
+    /// <see cref="Refusal"/>, or ignores them if that is <see langword="null"/>.
+    /// </summary>
     private sealed class CutOffSilo(MachineHost host)
     {
         public ErrorCode? Refusal { get; init; }
 
-        /// <summary>Until the client has connected to another one.</summary>
+        /// <summary>Serves requests for the given time, or until the client connects to another server.</summary>
         public void ServeFor(TimeSpan time, TimeSpan? readEvery = null)
         {
             TimeSpan end = host.Now.Monotonic + time;
@@ -47,7 +53,7 @@ public sealed class CutOffSiloTests
     [Theory]
     [InlineData(ErrorCode.NoQuorum)]
     [InlineData(null)]
-    public void A_session_and_its_waits_move_to_a_silo_that_reaches_a_quorum(ErrorCode? refusal)
+    public void A_session_and_its_waits_move_to_a_server_that_reaches_a_quorum(ErrorCode? refusal)
     {
         MachineHost host = new(1024, Two);
         host.AcquireNow("held");
@@ -67,7 +73,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void Who_only_watches_does_not_stay_with_a_silo_that_hears_nothing_new()
+    public void A_client_that_only_watches_leaves_a_partitioned_server()
     {
         StreamHost watch = new(5, false, Two);
 
@@ -79,7 +85,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void Who_only_reads_a_silos_own_state_does_not_stay_either()
+    public void A_client_that_only_does_serializable_reads_leaves_a_partitioned_server()
     {
         MachineHost host = new(1024, Two);
         host.Submit(new QueryOperation(new Query { Serializable = true, GetConfig = new GetConfig { Key = "k" } }));
@@ -91,7 +97,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void A_watcher_stays_where_a_quorum_is_reached()
+    public void A_watcher_stays_on_a_server_that_reaches_a_quorum()
     {
         StreamHost watch = new(5, false, Two);
 
@@ -103,7 +109,7 @@ public sealed class CutOffSiloTests
     [Theory]
     [InlineData(ErrorCode.NoQuorum)]
     [InlineData(null)]
-    public void While_no_silo_has_a_quorum_the_client_goes_round_ever_more_slowly(ErrorCode? refusal)
+    public void While_no_server_has_a_quorum_the_client_switches_servers_with_increasing_backoff(ErrorCode? refusal)
     {
         StreamHost watch = new(5, false, Two);
         CutOffSilo silos = new(watch.Host) { Refusal = refusal };
@@ -117,7 +123,7 @@ public sealed class CutOffSiloTests
         }
 
         Assert.All(stays.TakeLast(2), stay => Assert.InRange(stay, TimeSpan.FromSeconds(15), TimeSpan.FromSeconds(24)));
-        // A quorum again: at the next loss of one it is looked for quickly.
+        // A quorum resets the backoff, so the client switches quickly the next time the quorum is lost.
         watch.Host.HasQuorum = true;
         watch.Host.PassTicking(TimeSpan.FromMinutes(2));
         int connects = watch.Host.Connects.Count;
@@ -126,7 +132,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void An_application_that_goes_on_asking_without_a_quorum_does_not_make_the_client_run_from_silo_to_silo()
+    public void Continuous_requests_without_a_quorum_do_not_make_the_client_switch_servers_rapidly()
     {
         MachineHost host = new(1024, Two) { HasQuorum = false };
         List<TimeSpan> connected = [];
@@ -145,7 +151,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void Clients_leave_a_silo_one_after_the_other()
+    public void Clients_leave_a_partitioned_server_at_different_times()
     {
         TimeSpan[] left = [.. Enumerable.Range(1, 20).Select(seed =>
         {
@@ -158,7 +164,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void A_read_whose_caller_has_left_is_no_reason_to_leave_the_silo()
+    public void A_canceled_read_does_not_make_the_client_switch_servers()
     {
         StreamHost watch = new(5, false, Two);
         QueryOperation read = new(new Query { GetConfig = new GetConfig { Key = "k" } });
@@ -171,7 +177,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void A_busy_leader_is_no_reason_to_leave_the_silo()
+    public void An_overloaded_leader_does_not_make_the_client_switch_servers()
     {
         MachineHost host = new(1024, Two);
         host.AcquireNow();
@@ -180,7 +186,7 @@ public sealed class CutOffSiloTests
     }
 
     [Fact]
-    public void A_question_of_the_clients_own_keeps_no_connection_open()
+    public void An_internal_quorum_probe_does_not_keep_an_idle_client_connected()
     {
         StreamHost watch = new(5, false, Two);
         watch.Host.HasQuorum = false;

@@ -10,7 +10,7 @@ public sealed class DeadlineThreadsTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Tokens_are_cancelled_though_callbacks_block_and_no_more_threads_can_be_started(int threadsMax)
+    public async Task Tokens_are_canceled_even_if_callbacks_block_and_no_more_threads_can_be_started(int threadsMax)
     {
         using ManualResetEventSlim unblock = new();
         int started = 0;

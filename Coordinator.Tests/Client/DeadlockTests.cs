@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Waits for what waits for the waiter: clients over a real state.</summary>
+/// <summary>Tests deadlock detection by running clients against the real coordination state.</summary>
 public sealed class DeadlockTests
 {
     private readonly Group _group = new();
@@ -17,7 +17,7 @@ public sealed class DeadlockTests
     private byte _sessions;
 
     [Fact]
-    public void Locks_taken_crosswise_are_refused_to_the_last_who_wants_them_if_all_say_that_they_only_wait()
+    public void The_acquire_that_closes_a_lock_cycle_is_rejected_if_all_callers_enable_deadlock_detection()
     {
         Hold(_a, "x", true);
         Hold(_b, "y", true);
@@ -28,7 +28,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void Otherwise_they_wait_and_the_log_names_the_cycle()
+    public void Without_deadlock_detection_the_callers_keep_waiting_and_the_cycle_is_logged()
     {
         Hold(_a, "x");
         Hold(_b, "y");
@@ -45,7 +45,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void A_long_wait_without_a_cycle_is_nobodys_news()
+    public void A_long_wait_without_a_cycle_logs_no_deadlock_warning()
     {
         Hold(_a, "x");
         Hold(_b, "y");
@@ -56,7 +56,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void Who_leads_one_thing_and_would_lead_the_others_waits_for_nobody()
+    public void Waiting_campaigns_are_not_counted_as_part_of_a_deadlock_cycle()
     {
         Acquire(_a, "cleaner", kind: HoldingKind.Election);
         Acquire(_b, "reporter", kind: HoldingKind.Election);
@@ -70,7 +70,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void A_client_that_waits_for_itself_is_told_so()
+    public void A_client_that_waits_for_its_own_lock_logs_it_or_is_rejected_if_detection_is_enabled()
     {
         Hold(_a, "x");
         object nested = Acquire(_a, "x");
@@ -106,12 +106,12 @@ public sealed class DeadlockTests
         }
     }
 
-    /// <summary>Answers what the client has sent.</summary>
+    /// <summary>Responds to the frames that the client has sent.</summary>
     private void Serve(MachineHost host)
     {
         while (host.Sent.TryDequeue(out ClientFrame? frame))
         {
-            // All hosts count theirs from 1, and who shares one shares a session.
+            // Every host numbers its nonces from 1, and hosts with the same nonce would share a session.
             if (frame.Command?.CreateSession is { } create)
                 create.Nonce = ByteString.CopyFrom([.. Enumerable.Repeat(++_sessions, 16)]);
             if (frame.KeepAlive is not null)

@@ -6,15 +6,15 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// A client whose session holds as many locks as it may continues in another session. Locks, waits and keys of the first
-/// session stay there for as long as they would have lasted.
+/// Tests that a client continues in a new session when its session holds the maximum number of locks. The locks, waits
+/// and keys of the first session stay in that session for their normal lifetime.
 /// </summary>
 public sealed class DrainedSessionTests
 {
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_full_session_is_ended_when_its_last_wait_and_lock_are_over()
+    public void A_full_session_is_closed_after_its_last_wait_and_lock_end()
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Drain();
@@ -28,7 +28,7 @@ public sealed class DrainedSessionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_session_that_keys_are_bound_to_lasts_as_long_as_the_client(bool isTransacted)
+    public void A_full_session_with_bound_keys_stays_open_until_the_client_shuts_down(bool isTransacted)
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Assert.Equal(7, Put(isBound: true, isTransacted).Command.SessionId);
@@ -45,7 +45,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Further_keys_are_bound_to_the_same_session_so_that_there_are_never_many()
+    public void Further_bound_keys_use_the_same_session_so_that_sessions_do_not_accumulate()
     {
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Put(isBound: true);
@@ -57,7 +57,7 @@ public sealed class DrainedSessionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Who_enters_a_lock_once_more_does_so_in_the_session_that_holds_it(bool isShared)
+    public void A_lock_is_reentered_in_the_session_that_holds_it(bool isShared)
     {
         AcquireRequest request = new() { Names = ["a"], IsShared = isShared, IsReentrant = !isShared };
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
@@ -69,7 +69,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Readers_enter_a_lock_in_its_session_however_many_requests_that_session_has_open()
+    public void Readers_reenter_a_lock_in_its_session_regardless_of_the_number_of_requests()
     {
         AcquireRequest read = new() { Names = ["a"], IsShared = true };
         _host.StartAcquire(TimeSpan.Zero);
@@ -81,7 +81,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void A_lock_that_its_session_has_no_room_for_is_held_in_the_next()
+    public void A_lock_that_does_not_fit_in_the_session_is_acquired_in_a_new_session()
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
@@ -97,7 +97,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Where_no_other_session_is_granted_the_full_one_serves_for_the_rest()
+    public void If_a_new_session_is_rejected_later_requests_keep_using_the_full_session()
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
@@ -111,7 +111,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public async Task A_client_holds_more_locks_than_a_session_may()
+    public async Task A_client_can_hold_more_locks_than_the_limit_per_session()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -140,7 +140,8 @@ public sealed class DrainedSessionTests
         _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
     }
 
-    /// <returns>The session that it is held in; each has a token of its own.</returns>
+    /// <summary>Acquires the resource. The fake grant uses the session id as its token.</summary>
+    /// <returns>The id of the session that holds the resource.</returns>
     private long Acquire(AcquireRequest request)
     {
         object caller = _host.Submit(new AcquireOperation(request, TimeSpan.FromSeconds(5)));

@@ -6,7 +6,7 @@ using Microsoft.CodeAnalysis.Diagnostics;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What the compiler says to users of the client who let go of what they hold.</summary>
+/// <summary>Tests the analyzer that warns when code drops a handle without disposing it.</summary>
 public sealed class DroppedHandleAnalyzerTests
 {
     private static readonly MetadataReference[] References =
@@ -26,7 +26,7 @@ public sealed class DroppedHandleAnalyzerTests
     [InlineData("await client.Sessions.CreateAsync();")]
     [InlineData("var held = await client.Locks.AcquireAsync(\"a\"); Console.WriteLine(held.FencingToken);")]
     [InlineData("var held = await client.Locks.TryAcquireAsync(\"a\"); if (held is null) return; held.ThrowIfLost();")]
-    public async Task A_handle_that_nobody_disposes_of_is_a_warning(string code) => Assert.Equal(["COORD001"], await WarningsAsync(code));
+    public async Task A_handle_that_is_never_disposed_causes_a_warning(string code) => Assert.Equal(["COORD001"], await WarningsAsync(code));
 
     [Theory]
     [InlineData("await using var held = await client.Locks.AcquireAsync(\"a\");")]
@@ -39,10 +39,10 @@ public sealed class DroppedHandleAnalyzerTests
     [InlineData("await (await client.Locks.AcquireAsync(\"a\")).DisposeAsync();")]
     [InlineData("await client.Leases.AcquireAsync(\"a\", \"b\", TimeSpan.FromMinutes(1), renews: false);")]
     [InlineData("await client.Locks.DescribeAsync(\"a\");")]
-    public async Task One_that_is_disposed_or_passed_on_is_none(string code) => Assert.Empty(await WarningsAsync(code));
+    public async Task A_handle_that_is_disposed_or_passed_to_other_code_causes_no_warning(string code) => Assert.Empty(await WarningsAsync(code));
 
     [Fact]
-    public async Task A_wait_that_its_caller_leaves_is_a_warning_of_its_own() => Assert.Equal(
+    public async Task Abandoning_an_acquire_with_WaitAsync_causes_a_separate_warning() => Assert.Equal(
         ["COORD002"], await WarningsAsync("await using var held = await client.Locks.AcquireAsync(\"a\").WaitAsync(TimeSpan.FromSeconds(1));"));
 
     private static async Task<string[]> WarningsAsync(string code)

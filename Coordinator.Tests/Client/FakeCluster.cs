@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// What a cluster does, as far as a client can tell: sessions, request ids executed once, locks with a line, settings.
-/// Time is the caller's. Invariant: a request id below the highest answeredBelow seen is never executed.
+/// Simulates a cluster as a client sees it: sessions, exactly-once requests, locks with queues, and configuration. The
+/// caller supplies the time. Invariant: a request id below the highest <c>AnsweredBelow</c> seen is never executed.
 /// </summary>
 internal sealed class FakeCluster(int group = 0)
 {
@@ -20,7 +20,7 @@ internal sealed class FakeCluster(int group = 0)
 
     public TimeSpan Now { get; private set; }
 
-    /// <summary>Names held, with session and token.</summary>
+    /// <summary>The held locks, with the session and token of each.</summary>
     public IEnumerable<(string Name, long Session, long Token)> Held =>
         _locks.Where(pair => pair.Value.Holder != 0)
             .Select(pair => (pair.Key, pair.Value.Holder, pair.Value.Token));
@@ -52,7 +52,9 @@ internal sealed class FakeCluster(int group = 0)
         return new KeepAliveAnswer { SessionId = sessionId, TtlUs = (long)session.Ttl.TotalMicroseconds };
     }
 
-    /// <summary>Executes once; <paramref name="answer"/> is called now, or when a wait ends.</summary>
+    /// <summary>
+    /// Executes a command once. <paramref name="answer"/> is called immediately, or when the wait ends.
+    /// </summary>
     public void Execute(Command command, Action<CommandAnswer> answer)
     {
         Index++;
@@ -170,7 +172,7 @@ internal sealed class FakeCluster(int group = 0)
 
     private CommandResult? Acquire(FakeSession session, Command command)
     {
-        // As a program that knows nothing of upgradeable locks.
+        // Behave like a version that does not support upgradeable locks.
         if (command.AcquireLock is { Shared: true, Upgrade: true })
             return Result(Outcome.None, ErrorCode.InvalidRequest);
         FakeLock held = Lock(command.AcquireLock.Name);
@@ -205,20 +207,21 @@ internal sealed class FakeCluster(int group = 0)
                 return new CommandResult { Outcome = Outcome.Cancelled, Token = granted.Token };
             }
         }
-        // A cancel that came before its acquire: that one must not be executed any more.
+        // The cancel arrived before its acquire, so the acquire must never be executed.
         return session.TryRefuse(cancel.RequestId, Result(Outcome.Cancelled))
             ? Result(Outcome.Cancelled)
             : Result(Outcome.None, ErrorCode.NotWaiting);
     }
 
-    /// <summary>The next in line holds it, with the present index as its token.</summary>
+    /// <summary>Releases the lock and grants it to the next waiter, with the current index as the token.</summary>
     private void Free(FakeLock held)
     {
         (held.Holder, held.Token, held.RequestId) = (0, 0, 0);
         if (held.Line.First is not { } next)
             return;
         held.Line.RemoveFirst();
-        // Two grants by one entry (a session's end) concern two names: tokens still grow for each.
+        // When one entry (the end of a session) causes two grants, they are for different names. The tokens of each
+        // name still increase.
         (held.Holder, held.Token, held.RequestId) = (next.Value.Session.Id, ++Index, next.Value.RequestId);
         next.Value.Session.Finish(held.RequestId,
             new CommandResult { Outcome = Outcome.Granted, Token = held.Token, Floor = held.Token });
@@ -295,7 +298,10 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
             _results.Remove(old);
     }
 
-    /// <summary>Whoever asks is answered, on whatever connection: repeats can overtake each other.</summary>
+    /// <summary>
+    /// Registers a response callback. Every copy of a request gets a response on its own connection, because retries
+    /// can overtake each other.
+    /// </summary>
     public void Listen(long requestId, Action<CommandResult> answer)
     {
         if (!_listeners.TryGetValue(requestId, out List<Action<CommandResult>>? listeners))
@@ -303,7 +309,10 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
         listeners.Add(answer);
     }
 
-    /// <returns>False for a repeat: it is answered with the result, or will be.</returns>
+    /// <summary>Records the start of a request.</summary>
+    /// <returns>
+    /// <see langword="false"/> for a retry, which gets the stored result now or when the request completes.
+    /// </returns>
     public bool Begin(long requestId, Command command)
     {
         ByteString bytes = command.ToByteString();
@@ -319,7 +328,7 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
         return false;
     }
 
-    /// <summary>Makes <paramref name="result"/> the answer to an id that has not been seen.</summary>
+    /// <summary>Stores <paramref name="result"/> as the result of a request id that has not been seen yet.</summary>
     public bool TryRefuse(long requestId, CommandResult result) =>
         requestId >= AnsweredBelow && _results.TryAdd(requestId, result);
 

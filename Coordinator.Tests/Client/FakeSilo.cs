@@ -12,7 +12,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// A WebSocket endpoint that speaks the frames over a <see cref="FakeCluster"/> for each group, and misbehaves when told to.
+/// A fake server that speaks the WebSocket frame protocol, with one <see cref="FakeCluster"/> per group. Tests can make
+/// it misbehave.
 /// </summary>
 internal sealed class FakeSilo : IAsyncDisposable
 {
@@ -34,18 +35,26 @@ internal sealed class FakeSilo : IAsyncDisposable
 
     public string Address => _app.Urls.First();
 
-    /// <summary>Connections accepted so far.</summary>
+    /// <summary>The number of connections accepted so far.</summary>
     public int Accepted { get; private set; }
 
     public int Messages { get; private set; }
 
-    /// <summary>What the silo does with a frame instead of the usual; true: done with it.</summary>
+    /// <summary>
+    /// A hook that sees each frame first. If it returns <see langword="true"/>, the server skips its normal handling of
+    /// the frame.
+    /// </summary>
     public Func<ClientFrame, ChannelWriter<ServerFrame>, bool> Intercept { get; set; } = (_, _) => false;
 
-    /// <summary>Reads and never answers, as behind a firewall that forgot the connection.</summary>
+    /// <summary>
+    /// Whether the server reads frames but never responds, like a server behind a firewall that has dropped the
+    /// connection.
+    /// </summary>
     public bool IsDeaf { get; set; }
 
-    /// <summary>A message that the silo begins a connection with, by the connection's number from 1 on.</summary>
+    /// <summary>
+    /// Returns the raw message to send at the start of a connection, given the connection's 1-based number.
+    /// </summary>
     public Func<int, byte[]?> Garbage { get; set; } = _ => null;
 
     public static Task<FakeSilo> StartAsync(FakeCluster? cluster = null, string address = "http://127.0.0.1:0") =>
@@ -70,7 +79,7 @@ internal sealed class FakeSilo : IAsyncDisposable
             return look(_clusters[group]);
     }
 
-    /// <summary>To all who are connected.</summary>
+    /// <summary>Sends a frame to all connected clients.</summary>
     public void Push(ServerFrame frame)
     {
         foreach (Channel<ServerFrame> connection in _connections.Values)
@@ -98,7 +107,7 @@ internal sealed class FakeSilo : IAsyncDisposable
         }
         catch (WebSocketException)
         {
-            // The client, or Break, ended it.
+            // The client or Break closed the connection.
         }
         outgoing.Writer.TryComplete();
         await writing;
@@ -151,7 +160,7 @@ internal sealed class FakeSilo : IAsyncDisposable
         }
         catch (Exception e) when (e is WebSocketException or ObjectDisposedException or OperationCanceledException)
         {
-            // Nobody is there to read it.
+            // The client has disconnected.
         }
     }
 

@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Clients, a network that delays, breaks and delivers late, and a cluster that refuses or answers "unknown" now and
-/// then; all from one seed. Invariant: events happen in the order of virtual time.
+/// A seeded simulation of clients, a network that delays frames and breaks connections, and a cluster that occasionally
+/// rejects a request or reports an unknown outcome. Invariant: events occur in virtual time order.
 /// </summary>
 internal sealed class FaultyWorld
 {
@@ -26,10 +26,10 @@ internal sealed class FaultyWorld
 
     public TimeSpan Now { get; private set; }
 
-    /// <summary>No faults from now on.</summary>
+    /// <summary>Whether fault injection is turned off.</summary>
     public bool IsCalm { get; set; }
 
-    /// <summary>Nothing reaches the cluster before this.</summary>
+    /// <summary>The time until which no frame reaches the cluster.</summary>
     public TimeSpan OutageUntil { get; private set; }
 
     public void BeginOutage(TimeSpan length)
@@ -68,7 +68,9 @@ internal sealed class FaultyWorld
     public bool Happens(double probability) => !IsCalm && Random.NextDouble() < probability;
 }
 
-/// <summary>A machine in the faulty world, and what its callers believe.</summary>
+/// <summary>
+/// A client state machine in a <see cref="FaultyWorld"/>, together with the locks that its callers believe they hold.
+/// </summary>
 internal sealed class FaultyClient
 {
     private readonly FaultyWorld _world;
@@ -95,10 +97,10 @@ internal sealed class FaultyClient
         }, Clock);
     }
 
-    /// <summary>Granted, neither released nor lost: the caller relies on it.</summary>
+    /// <summary>The locks that callers rely on: granted, and neither released nor lost.</summary>
     public HashSet<Holding> Believed { get; } = [];
 
-    /// <summary>Those of which a caller who asks is told so now.</summary>
+    /// <summary>The believed locks that the client would report as held at this moment.</summary>
     public IEnumerable<Holding> Certain =>
         Believed.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
 
@@ -190,13 +192,16 @@ internal sealed class FaultyClient
         Do(() => _machine.Connected(link, Clock));
     }
 
-    /// <summary>In order, and sometimes long after its link is gone: an answer to nobody, but an entry in the log.</summary>
+    /// <summary>
+    /// Delivers a frame to the cluster, usually in order but sometimes long after its connection has closed. A late
+    /// frame is still executed, although the client ignores the response.
+    /// </summary>
     private void ToCluster(int link, ClientFrame frame)
     {
         TimeSpan delay = _world.Happens(0.02) ? _world.Delay(4000) : _world.Delay(10);
         bool isLate = delay > TimeSpan.FromMilliseconds(10);
         TimeSpan at = _world.Now + delay;
-        // What is late goes its own way, as over a link that broke; all else keeps its order.
+        // A late frame is delivered independently, as if its connection had broken. All other frames keep their order.
         if (!isLate)
             at = _deliveredToCluster = at > _deliveredToCluster ? at : _deliveredToCluster;
         if (isLate)
@@ -249,7 +254,7 @@ internal sealed class FaultyClient
             _world.After(TimeSpan.Zero, Break);
         TimeSpan at = _world.Now + _world.Delay(10);
         at = _deliveredToClient = at > _deliveredToClient ? at : _deliveredToClient;
-        // A broken link may still deliver: the machine has to know better.
+        // A broken connection can still deliver frames, and the state machine must ignore them.
         _world.After(at - _world.Now, () => Do(() => _machine.Received(link, frame, Clock)));
     }
 }

@@ -2,7 +2,7 @@ using Coordinator.Client.Machine;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The machine among faults: what must hold whatever happens.</summary>
+/// <summary>Checks the invariants of the client state machine under injected faults.</summary>
 public sealed class FaultyWorldTests
 {
     [Theory]
@@ -10,7 +10,7 @@ public sealed class FaultyWorldTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void No_two_clients_rely_on_one_lock_and_nothing_is_held_or_waited_for_in_the_end(int part) =>
+    public void No_two_clients_rely_on_the_same_lock_and_no_lock_or_wait_leaks(int part) =>
         TestSeeds.Run(part * 1000, 60, Play);
 
     private static void Play(int seed)
@@ -24,7 +24,7 @@ public sealed class FaultyWorldTests
             {
                 if (completion is not Completion.Acquired { Holding: var holding })
                     return;
-                Assert.True(holding.Token > lastToken.GetValueOrDefault(holding.Name), "A token went back.");
+                Assert.True(holding.Token > lastToken.GetValueOrDefault(holding.Name), "A fencing token did not increase.");
                 lastToken[holding.Name] = holding.Token;
                 world.After(world.Delay(300), () => client.Release(holding));
             };
@@ -43,7 +43,7 @@ public sealed class FaultyWorldTests
         Assert.True(submitted > 0);
         Assert.Empty(world.Cluster.Held);
         Assert.Equal(0, world.Cluster.Waiting);
-        // Each acquire and release was told its end, once.
+        // Every acquire and release completed exactly once.
         Assert.True(world.Clients.Sum(client => client.Completed.Count) >= submitted);
         Assert.All(world.Cluster.Sessions.Values, session => Assert.True(session.Results < 100));
     }

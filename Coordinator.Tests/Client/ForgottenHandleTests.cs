@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What nobody can release any more is released by the client, and not held for as long as the process lives.</summary>
+/// <summary>
+/// Tests that the client releases a garbage-collected handle instead of holding it for the lifetime of the process.
+/// </summary>
 public sealed class ForgottenHandleTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -17,7 +19,7 @@ public sealed class ForgottenHandleTests
     [InlineData("permit")]
     [InlineData("leadership")]
     [InlineData("lease")]
-    public async Task A_handle_that_is_neither_kept_nor_disposed_is_lost_released_and_logged_with_its_name(string kind)
+    public async Task A_garbage_collected_handle_is_marked_lost_released_and_logged_with_its_name(string kind)
     {
         await using TestCluster cluster = new();
         RecordedLog log = new();
@@ -31,7 +33,7 @@ public sealed class ForgottenHandleTests
     }
 
     [Fact]
-    public async Task A_grant_that_comes_after_its_caller_has_left_is_released()
+    public async Task A_grant_that_arrives_after_its_caller_stopped_waiting_is_released()
     {
         await using TestCluster cluster = new();
         LockHandle held = await cluster.CreateClient("holder").Locks.AcquireAsync("a");
@@ -48,7 +50,7 @@ public sealed class ForgottenHandleTests
     {
         HoldingHandle held => held.LostToken,
         LeaseHandle lease => lease.LostToken,
-        var other => throw new InvalidOperationException($"{other} is not held."),
+        var other => throw new InvalidOperationException($"{other} is not a known handle type."),
     };
 
     private static async Task<object> AcquireAsync(CoordinatorClient client, string kind) => kind switch
@@ -61,7 +63,7 @@ public sealed class ForgottenHandleTests
         _ => await client.Leases.AcquireAsync("a", "me", TimeSpan.FromSeconds(10)),
     };
 
-    /// <summary>Without a cancellation token, as the wait's end has none.</summary>
+    /// <summary>Starts an acquire and abandons it with <c>WaitAsync</c>, which does not cancel the acquire.</summary>
     private static async Task LeaveAsync(CoordinatorClient client) =>
         await Assert.ThrowsAsync<TimeoutException>(() => client.Locks.AcquireAsync("a").WaitAsync(TimeSpan.FromMilliseconds(1)));
 
@@ -70,10 +72,10 @@ public sealed class ForgottenHandleTests
         long since = Stopwatch.GetTimestamp();
         while (!isDone())
         {
-            Assert.True(Stopwatch.GetElapsedTime(since) < Patience, "It is still held.");
+            Assert.True(Stopwatch.GetElapsedTime(since) < Patience, "The forgotten handle was not released in time.");
             GC.Collect();
             GC.WaitForPendingFinalizers();
-            // On another stack, which refers to nothing.
+            // Continue on another stack that holds no reference to the handle.
             await Task.Delay(1);
         }
     }

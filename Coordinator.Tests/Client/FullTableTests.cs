@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// The group keeps the results of a session's requests until the client has confirmed the answers, and only so many. Whatever holds the
-/// confirmation back, what is held can be given back, at every feature level.
+/// Tests a full request table. The group keeps a limited number of results per session until the client confirms them.
+/// However the confirmation is delayed, locks must remain releasable at every feature level.
 /// </summary>
 public sealed class FullTableTests
 {
@@ -15,7 +15,7 @@ public sealed class FullTableTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.ReleasesAlwaysPass)]
-    public void Locks_that_were_taken_behind_a_long_wait_are_all_given_back(int level)
+    public void Locks_acquired_after_a_long_wait_began_can_all_be_released(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost leader = cluster.Add();
@@ -40,7 +40,7 @@ public sealed class FullTableTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.ReleasesAlwaysPass)]
-    public void The_oldest_request_gets_through_when_later_ones_have_filled_the_table(int level)
+    public void The_oldest_request_succeeds_after_later_requests_have_filled_the_table(int level)
     {
         MachinesOnState cluster = new(level, new StateSettings { OpenRequestsPerSession = 4 });
         MachineHost client = cluster.Add();
@@ -59,7 +59,7 @@ public sealed class FullTableTests
     }
 
     [Fact]
-    public void A_wait_that_a_full_table_has_kept_out_can_be_cancelled_and_its_name_is_free_again()
+    public void An_acquire_rejected_by_a_full_table_can_be_canceled_and_its_name_acquired_again()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
         MachineHost client = cluster.Add();

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The whole client over real WebSockets, against a silo of three groups of the tests' own.</summary>
+/// <summary>Tests the complete client over real WebSockets against a fake server with three groups.</summary>
 public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
 {
     private const string OfGroup0 = "users/1";
@@ -29,7 +29,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
-    public async Task Each_name_goes_to_its_group_over_a_connection_that_is_made_when_it_is_first_needed()
+    public async Task Each_name_is_routed_to_its_group_over_a_connection_opened_on_first_use()
     {
         await using LockHandle first = await _client.Locks.AcquireAsync(OfGroup0, Patience);
         Assert.Equal(1, _silo.Accepted);
@@ -48,7 +48,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_upgradeable_lock_is_refused_by_silos_of_an_earlier_program_with_what_to_do()
+    public async Task An_upgradeable_lock_is_rejected_by_older_servers_with_advice_to_confirm_the_upgrade()
     {
         CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(
             () => _client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(OfGroup1, Patience));
@@ -57,7 +57,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_asked_for_before_the_groups_are_known_is_passed_on_in_order()
+    public async Task Requests_made_before_the_group_count_is_known_are_forwarded_in_order()
     {
         await using CoordinatorClient other = new(_silo.Address);
         await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, Patience);
@@ -77,7 +77,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_call_that_was_passed_on_can_be_cancelled()
+    public async Task A_call_that_was_forwarded_to_its_group_can_be_canceled()
     {
         await using CoordinatorClient other = new(_silo.Address);
         await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, Patience);
@@ -100,7 +100,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_call_is_cancelled_wherever_it_is_on_its_way_to_its_group()
+    public async Task A_call_can_be_canceled_at_any_point_while_it_is_routed_to_its_group()
     {
         await using LockHandle theirs = await _client.Locks.AcquireAsync(OfGroup1, Patience);
         for (int i = 0; i < 50; i++)
@@ -123,7 +123,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_watch_that_is_a_clients_first_request_is_passed_on_and_told_all()
+    public async Task A_watch_that_is_the_first_request_is_routed_to_its_group_and_receives_all_changes()
     {
         TaskCompletionSource<int> abandoned = new();
         _silo.Intercept = (frame, answers) =>
@@ -150,7 +150,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task What_spans_groups_is_refused_before_anything_is_sent(bool isConnected)
+    public async Task Requests_that_span_groups_are_rejected_before_anything_is_sent(bool isConnected)
     {
         List<ClientFrame> sent = [];
         _silo.Intercept = (frame, answers) =>
@@ -189,7 +189,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_session_that_is_lost_in_one_group_leaves_the_others_alone_though_they_have_its_id()
+    public async Task Losing_a_session_in_one_group_does_not_affect_sessions_with_the_same_id_in_other_groups()
     {
         LockHandle[] held =
         [
@@ -205,7 +205,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         });
         await lost.Task.WaitAsync(Patience);
 
-        // Heard after it on the same connections.
+        // These responses arrive after the pushed frame on the same connections.
         await _client.Configuration.PutAsync(OfGroup0, "x");
         await _client.Configuration.PutAsync(OfGroup2, "x");
         Assert.False(held[0].LostToken.IsCancellationRequested);
@@ -213,7 +213,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_session_that_was_created_is_in_the_group_of_its_namespace_and_in_no_other()
+    public async Task An_explicit_session_belongs_only_to_the_group_of_its_namespace()
     {
         CoordinatorSession session = await _client.Sessions.CreateAsync(inNamespace: "orders");
         Assert.Equal(1, session.Group);
@@ -228,7 +228,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_listing_of_locks_has_those_of_all_groups_in_the_order_of_their_names()
+    public async Task Listing_locks_merges_all_groups_in_name_order()
     {
         string[] names = ["a/1", "a/2", "a/3", "app/1", "orders/1", "orders/2", "orders/3", "users/1"];
         List<LockHandle> held = [];
@@ -241,7 +241,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_client_that_ends_ends_its_session_in_every_group()
+    public async Task Disposing_the_client_closes_its_session_in_every_group()
     {
         LockHandle[] held =
             [await _client.Locks.AcquireAsync(OfGroup0, Patience), await _client.Locks.AcquireAsync(OfGroup2, Patience)];
@@ -254,7 +254,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Without_a_silo_the_number_of_groups_is_as_late_as_any_answer()
+    public async Task Calls_that_need_the_group_count_time_out_if_no_server_is_reachable()
     {
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {

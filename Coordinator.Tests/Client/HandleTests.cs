@@ -5,11 +5,11 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What the public classes say of that which is held, against a cluster in this process.</summary>
+/// <summary>Tests the public handle classes against an in-process cluster.</summary>
 public sealed class HandleTests
 {
     [Fact]
-    public async Task Who_hands_its_leadership_over_leads_no_longer()
+    public async Task A_leader_that_hands_over_is_no_longer_the_leader()
     {
         await using TestCluster cluster = new();
         RecordedLog log = new();
@@ -33,7 +33,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task Who_comes_to_what_is_done_hears_why_he_does_not_get_its_lock()
+    public async Task An_acquire_blocked_by_AtLeastFor_fails_with_the_reason()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -48,7 +48,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task Work_that_ends_because_its_lock_is_lost_says_so_in_one_way()
+    public async Task RunAsync_always_reports_a_lost_lock_as_LockLostException()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -163,7 +163,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task AtLeastFor_does_not_count_the_time_in_which_the_cluster_is_down()
+    public async Task AtLeastFor_does_not_count_cluster_downtime()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -204,7 +204,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task An_upgrade_that_was_granted_before_it_was_cancelled_leaves_its_token_to_the_reader()
+    public async Task An_upgrade_granted_before_it_was_canceled_leaves_the_reader_with_the_new_token()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -231,13 +231,13 @@ public sealed class HandleTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_deadlock_over_an_upgradeable_read_lock_is_refused(bool isOfTheClient)
+    public async Task A_deadlock_that_involves_an_upgradeable_read_lock_is_rejected(bool isOfTheClient)
     {
         await using TestCluster cluster = new();
         AcquireOptions options = new() { RefusesDeadlock = isOfTheClient ? null : true };
         CoordinatorClient first = cluster.CreateClient("first", client => client.RefusesDeadlocks = isOfTheClient);
         CoordinatorClient second = cluster.CreateClient("second", client => client.RefusesDeadlocks = isOfTheClient);
-        // Held where cycles are seen, it would wait for the client's own reader.
+        // The upgradeable acquire would wait for the client's own read lock, which was taken with deadlock detection.
         await using (await first.ReaderWriterLocks.AcquireReadLockAsync("x", options))
             await RefusedAsync(() => first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options));
 
@@ -256,7 +256,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task A_maximum_hold_that_would_be_over_at_once_is_refused()
+    public async Task A_MaxHold_that_would_expire_immediately_is_rejected()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();

@@ -8,7 +8,7 @@ public sealed class HostAddressesTests
     private static readonly IPAddress[] Three = [IPAddress.Parse("10.0.0.1"), IPAddress.Parse("10.0.0.2"), IPAddress.Parse("10.0.0.3")];
 
     [Fact]
-    public void Each_try_begins_with_another_address_until_one_serves()
+    public void Each_attempt_starts_with_the_next_address_until_one_works()
     {
         HostAddresses addresses = new(() => Three);
         Assert.Equal(Three, addresses.Next(default));
@@ -20,7 +20,7 @@ public sealed class HostAddressesTests
     }
 
     [Fact]
-    public void A_name_server_that_changes_the_order_each_time_leads_to_every_address()
+    public void Every_address_is_tried_even_if_DNS_rotates_the_order()
     {
         int asked = 0;
         HostAddresses addresses = new(() =>
@@ -33,7 +33,7 @@ public sealed class HostAddressesTests
     }
 
     [Fact]
-    public void An_address_that_was_connected_and_is_of_no_use_comes_last()
+    public void An_address_that_fails_after_connecting_is_tried_last()
     {
         HostAddresses addresses = new(() => Three);
         addresses.Next(default);
@@ -43,7 +43,7 @@ public sealed class HostAddressesTests
     }
 
     [Fact]
-    public async Task What_a_name_server_says_too_late_for_one_connection_is_for_the_next()
+    public async Task A_DNS_result_that_is_too_late_for_one_attempt_is_used_by_the_next()
     {
         using ManualResetEventSlim answers = new();
         int asked = 0;
@@ -67,7 +67,7 @@ public sealed class HostAddressesTests
     }
 
     [Fact]
-    public async Task While_the_name_server_is_slow_what_it_said_before_will_do()
+    public async Task The_previous_addresses_are_used_while_a_DNS_lookup_is_slow()
     {
         using ManualResetEventSlim answers = new(true), isAsked = new();
         HostAddresses addresses = new(() =>

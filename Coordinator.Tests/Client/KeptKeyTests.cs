@@ -5,13 +5,13 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A key that says that a program is there.</summary>
+/// <summary>Tests <see cref="KeptKey"/>, a key that announces that a process is alive.</summary>
 public sealed class KeptKeyTests
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task It_is_back_when_the_program_lives_on_after_its_session_and_gone_when_it_is_disposed_of()
+    public async Task The_key_is_restored_after_a_session_loss_and_deleted_on_dispose()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -36,7 +36,7 @@ public sealed class KeptKeyTests
     }
 
     [Fact]
-    public async Task It_ends_with_the_client_and_leaves_alone_what_somebody_else_has_put()
+    public async Task The_key_ends_with_its_client_and_dispose_leaves_a_value_written_by_another_client()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -58,7 +58,7 @@ public sealed class KeptKeyTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task It_knows_its_own_key_though_it_was_never_told_that_it_was_put_back(bool isPutAgain)
+    public async Task Dispose_deletes_the_key_even_if_the_put_that_restored_it_had_an_unknown_outcome(bool isPutAgain)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -89,7 +89,7 @@ public sealed class KeptKeyTests
     [InlineData(ErrorCode.QuotaExceeded, true)]
     [InlineData(ErrorCode.PermissionDenied, false)]
     [InlineData(ErrorCode.SessionNotFound, false)]
-    public async Task It_gives_up_only_what_is_refused_for_good(ErrorCode code, bool isTriedAgain)
+    public async Task Transient_errors_are_retried_and_permanent_errors_end_the_kept_key(ErrorCode code, bool isTriedAgain)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -105,7 +105,9 @@ public sealed class KeptKeyTests
         await here.DisposeAsync();
     }
 
-    /// <summary>Does what it is asked for, and then fails; a watch is refused before it begins.</summary>
+    /// <summary>
+    /// Injects configuration failures. A put fails after it has been applied. A delete or watch fails before it starts.
+    /// </summary>
     private sealed class Unreliable(CoordinatorConfiguration inner) : CoordinatorConfiguration
     {
         public Exception? Answer { get; set; }

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Locks that the client goes on holding when their handles are released.</summary>
+/// <summary>Tests cached locks, which the client continues to hold after their handles are released.</summary>
 public sealed class KeptLockTests
 {
     private static readonly AcquireRequest Request = new() { Names = ["a"], IsKept = true };
@@ -12,7 +12,7 @@ public sealed class KeptLockTests
     public KeptLockTests() => _host.AcquireNow("first", 41);
 
     [Fact]
-    public void Released_and_taken_again_it_costs_no_message_and_has_the_same_token()
+    public void Reacquiring_a_cached_lock_sends_nothing_and_returns_the_same_token()
     {
         Holding first = Acquire();
         Release(first);
@@ -25,7 +25,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void While_its_session_is_in_doubt_the_cluster_is_asked()
+    public void A_cached_lock_is_reacquired_from_the_cluster_while_its_session_is_in_doubt()
     {
         Release(Acquire());
         _host.Pass(TimeSpan.FromMilliseconds(1), TimeSpan.FromHours(1));
@@ -39,7 +39,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void The_next_of_this_client_s_own_line_has_it_at_once()
+    public void The_next_caller_in_the_local_queue_gets_a_cached_lock_immediately()
     {
         Holding first = Acquire();
         object next = _host.Submit(new AcquireOperation(Request, Timeout.InfiniteTimeSpan));
@@ -50,19 +50,19 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void Asked_for_while_it_is_unused_it_is_given_back()
+    public void An_idle_cached_lock_is_released_when_another_client_requests_it()
     {
         Release(Acquire());
         Ask();
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
         Assert.Empty(_host.Asked);
-        // The next one asks the cluster, after the release.
+        // The next acquire goes to the cluster, after the release.
         _host.Submit(new AcquireOperation(Request, TimeSpan.Zero));
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
     [Fact]
-    public void Asked_for_while_it_is_used_it_is_given_back_with_its_handle()
+    public void A_cached_lock_in_use_that_another_client_requests_is_released_with_its_handle()
     {
         Holding holding = Acquire();
         Ask();
@@ -74,7 +74,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void Whoever_wants_it_otherwise_asks_the_cluster_after_it_was_given_back()
+    public void An_acquire_with_different_options_releases_the_cached_lock_and_goes_to_the_cluster()
     {
         Release(Acquire());
         _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
@@ -83,7 +83,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_cluster_that_does_not_know_of_it_is_told_each_time()
+    public void A_lock_is_released_normally_if_the_cluster_does_not_support_caching()
     {
         var (_, caller, frame) = Start();
         _host.Answer(frame, Outcome.Granted, 42);
@@ -92,7 +92,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void No_more_than_a_few_are_kept()
+    public void The_oldest_cached_locks_are_released_when_the_cache_is_full()
     {
         List<string> givenBack = [];
         for (int i = 0; i < 260; i++)
@@ -105,7 +105,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void Where_the_session_has_no_room_for_another_lock_what_is_unused_makes_room()
+    public void Idle_cached_locks_are_released_to_make_room_in_a_full_session()
     {
         Release(Acquire());
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
@@ -119,7 +119,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void After_a_refusal_for_want_of_room_none_is_kept_for_a_while_and_then_again()
+    public void Caching_is_suspended_temporarily_after_a_TooManyHoldings_error()
     {
         Release(Acquire());
         _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
@@ -143,7 +143,7 @@ public sealed class KeptLockTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void While_the_cluster_does_not_tell_who_wants_one_none_is_kept(bool isFailure)
+    public void Locks_are_not_cached_while_the_client_cannot_receive_release_requests(bool isFailure)
     {
         Release(Acquire());
         WatchPage page = new() { Error = ErrorCode.TooManyWatches };
@@ -165,7 +165,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void Shared_with_others_it_is_not_kept()
+    public void A_downgraded_lock_is_not_cached()
     {
         Holding holding = Acquire();
         _host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
@@ -190,7 +190,7 @@ public sealed class KeptLockTests
         return (acquire, caller, _host.Take(Command.OperationOneofCase.AcquireLock));
     }
 
-    /// <summary>The cluster says that somebody else waits.</summary>
+    /// <summary>Notifies the client that another client is waiting for the lock.</summary>
     private void Ask() => Tell(
         new SessionHolding { Name = "first", Token = 41 }, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true });
 

@@ -3,14 +3,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What the kinds of holdings have of their own: readers, upgrades, permits, several at once, re-entry.</summary>
+/// <summary>
+/// Tests the behavior that is specific to each kind of grant: readers, upgrades, permits, multi-lock acquires and
+/// reentry.
+/// </summary>
 public sealed class KindsTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void Readers_of_one_client_enter_the_sessions_holding_once_more_each()
+    public void Each_reader_of_a_client_reenters_the_shared_lock_of_the_session()
     {
         Holding first = GrantNow(Read("a"), 42);
         AcquireOperation read = new(Read("a"), TimeSpan.Zero);
@@ -28,7 +31,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_writer_of_the_client_waits_for_all_its_readers_and_later_readers_for_the_writer()
+    public void A_local_writer_waits_for_all_local_readers_and_later_readers_wait_for_the_writer()
     {
         Holding first = GrantNow(Read("a"), 42);
         Holding second = GrantJoin(42);
@@ -45,7 +48,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_writer_that_gives_up_lets_the_readers_behind_it_in()
+    public void Canceling_a_waiting_writer_admits_the_readers_queued_behind_it()
     {
         GrantNow(Read("a"), 42);
         AcquireOperation write = new("a", FiveSeconds);
@@ -59,7 +62,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_reader_beside_another_one_of_the_client_has_a_maximum_of_its_own()
+    public void Each_reader_of_a_client_has_its_own_MaxHold()
     {
         Holding first = GrantNow(Read("a"), 42);
         Holding limited = GrantNow(Read("a") with { MaxHold = TimeSpan.FromSeconds(2) }, 42);
@@ -72,7 +75,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgrade_waits_for_the_clients_other_readers_and_gives_a_new_token()
+    public void An_upgrade_waits_for_the_other_local_readers_and_gets_a_new_token()
     {
         Holding first = GrantNow(Read("a"), 42);
         Holding second = GrantJoin(42);
@@ -90,7 +93,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_second_upgrade_in_the_client_is_refused_as_it_would_be_by_the_cluster()
+    public void A_second_concurrent_upgrade_is_rejected_locally_with_UpgradeInProgress()
     {
         Holding first = GrantNow(Read("a"), 42);
         Holding second = GrantJoin(42);
@@ -102,7 +105,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgrade_after_a_cancelled_one_waits_for_that_ones_end()
+    public void An_upgrade_waits_until_the_cancel_of_the_previous_upgrade_is_confirmed()
     {
         Holding read = GrantNow(Read("a"), 42);
         AcquireOperation cancelled = new(read, FiveSeconds);
@@ -123,7 +126,7 @@ public sealed class KindsTests
     [Theory]
     [InlineData(ErrorCode.UpgradeInProgress)]
     [InlineData(ErrorCode.LockNotAcquired)]
-    public void An_upgrade_that_comes_to_nothing_leaves_the_shared_holding(ErrorCode error)
+    public void A_failed_upgrade_keeps_the_shared_lock(ErrorCode error)
     {
         Holding read = GrantNow(Read("a"), 42);
         _host.Submit(new AcquireOperation(read, FiveSeconds));
@@ -134,7 +137,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgrade_cancelled_by_its_caller_is_withdrawn_and_the_shared_holding_has_its_token()
+    public void A_canceled_upgrade_that_was_granted_leaves_a_shared_lock_with_the_new_token()
     {
         Holding read = GrantNow(Read("a"), 42);
         AcquireOperation upgrade = new(read, FiveSeconds);
@@ -151,7 +154,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgrade_ends_with_its_session_and_is_not_sent_in_the_next()
+    public void An_upgrade_fails_when_its_session_ends_and_is_not_resent_in_a_new_session()
     {
         Holding read = GrantNow(Read("a"), 42);
         object caller = _host.Submit(new AcquireOperation(read, Timeout.InfiniteTimeSpan));
@@ -164,7 +167,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_holding_released_while_its_upgrade_waits_among_the_clients_own_refuses_the_upgrade()
+    public void Releasing_a_lock_rejects_its_upgrade_that_is_waiting_locally()
     {
         Holding first = GrantNow(Read("a"), 42);
         GrantJoin(42);
@@ -176,7 +179,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void After_a_downgrade_the_clients_readers_enter()
+    public void A_downgrade_admits_the_waiting_local_readers()
     {
         var (write, _) = _host.AcquireNow("a", 42);
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
@@ -188,7 +191,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Only_who_asks_for_it_enters_an_exclusive_lock_once_more()
+    public void Only_a_reentrant_acquire_reenters_an_exclusive_lock()
     {
         _host.AcquireNow("a", 42);
         object other = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
@@ -204,7 +207,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Permits_are_asked_for_side_by_side_and_released_by_their_number()
+    public void Permit_requests_are_sent_concurrently_and_a_release_carries_the_permit_count()
     {
         AcquireRequest two = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 2, Limit = 5 };
         Holding first = GrantNow(two, 42);
@@ -219,7 +222,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Several_locks_wait_in_the_line_of_each_and_are_released_one_by_one()
+    public void A_multi_lock_acquire_waits_in_each_local_queue_and_its_locks_are_released_individually()
     {
         var (held, _) = _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
@@ -245,7 +248,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Several_locks_of_which_one_is_taken_by_this_client_are_not_acquired_by_a_try()
+    public void A_zero_wait_multi_lock_acquire_fails_if_this_client_holds_one_of_the_locks()
     {
         _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, TimeSpan.Zero));
@@ -256,7 +259,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_hand_over_that_is_given_up_ends_the_leadership()
+    public void Canceling_a_handover_ends_the_leadership()
     {
         Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
         HoldingOperation handOver = new(leads, new Command { HandOver = new HandOver { Name = "e", ToSessionId = 8 } });
@@ -271,7 +274,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_leader_that_the_cluster_does_not_know_has_lost()
+    public void A_leader_loses_leadership_when_the_cluster_reports_LockNotHeld()
     {
         Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
         _host.Submit(new HoldingOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
@@ -282,7 +285,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgradeable_reader_asks_for_its_right_and_upgrades_like_any_other()
+    public void An_upgradeable_reader_requests_the_upgrade_right_and_upgrades_like_any_reader()
     {
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         _host.Connect();
@@ -302,7 +305,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgradeable_reader_waits_for_the_readers_of_its_session_and_lets_later_ones_in()
+    public void An_upgradeable_reader_waits_for_earlier_readers_of_its_session_and_admits_later_ones()
     {
         Holding read = GrantNow(Read("a"), 42);
         object tried = _host.Submit(new AcquireOperation(Upgradeable("a"), TimeSpan.Zero));
@@ -318,9 +321,12 @@ public sealed class KindsTests
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock is { Reentrant: true, Upgradeable: false });
     }
 
-    /// <summary>An earlier sending was granted; this one was refused by a leader that has yet to apply the upgrade.</summary>
+    /// <summary>
+    /// The first attempt was granted. The retry is rejected by a leader that has not yet applied the feature level
+    /// upgrade.
+    /// </summary>
     [Fact]
-    public void What_a_leader_of_an_earlier_level_refuses_is_withdrawn_if_it_was_sent_before()
+    public void A_resent_acquire_rejected_by_a_leader_at_an_older_feature_level_is_withdrawn()
     {
         GrantNow(Read("other"), 42);
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));

@@ -6,7 +6,10 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Rule 30: a request that arrives late does not undo or overwrite a later one, whatever else the session waits for.</summary>
+/// <summary>
+/// Tests rule 30: a request that arrives late must not undo or overwrite a later request, even while the session has
+/// other waits.
+/// </summary>
 public sealed class LateRequestTests
 {
     public static TheoryData<int> Levels => [FeatureLevels.HoldsApart, FeatureLevels.ReleasesAlwaysPass, FeatureLevels.Known];
@@ -77,7 +80,7 @@ public sealed class LateRequestTests
 
     [Theory]
     [MemberData(nameof(Levels))]
-    public void A_write_that_was_given_up_does_not_overwrite_a_later_one(int level)
+    public void An_abandoned_write_does_not_overwrite_a_later_write(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
         CancelDelayed(cluster, client, Put("old"));
@@ -90,7 +93,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_write_that_was_given_up_does_not_overwrite_a_later_one_while_an_earlier_write_is_open()
+    public void An_abandoned_write_does_not_overwrite_a_later_write_while_an_earlier_write_is_in_flight()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
@@ -127,7 +130,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_read_shows_the_final_outcome_of_a_write_that_was_given_up()
+    public void A_read_shows_the_final_outcome_of_an_abandoned_write()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
         cluster.Submit(client, Put("first"));
@@ -141,7 +144,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_lock_is_not_released_before_a_write_that_was_given_up_under_it_is_revoked()
+    public void A_lock_is_not_released_until_a_write_abandoned_under_it_is_revoked()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
         Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
@@ -176,7 +179,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void Shutdown_releases_locks_behind_a_revocation_in_a_session_that_is_left_to_expire()
+    public void Shutdown_releases_locks_after_a_pending_revocation_in_a_session_that_is_left_to_expire()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
@@ -195,7 +198,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public async Task A_released_handle_cannot_downgrade_the_next_holder_of_a_kept_lock()
+    public async Task A_released_handle_cannot_downgrade_the_next_holder_of_a_cached_lock()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -262,7 +265,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_long_wait_that_was_granted_while_the_client_was_disconnected_is_handed_out()
+    public void A_long_wait_granted_while_the_client_was_disconnected_completes_after_reconnecting()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();
@@ -281,7 +284,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_session_with_more_waits_than_its_window_holds_still_sends_requests()
+    public void A_session_with_more_waits_than_its_request_window_still_sends_requests()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();
@@ -307,7 +310,9 @@ public sealed class LateRequestTests
         return (cluster, client);
     }
 
-    /// <summary>Sends the operation over a connection that delays it until the test lets go, cancels it, and reconnects.</summary>
+    /// <summary>
+    /// Sends the operation, delays its frame until the test releases it, cancels the operation and reconnects.
+    /// </summary>
     private static void CancelDelayed(MachinesOnState cluster, MachineHost client, Operation operation)
     {
         cluster.IsHeldBack = _ => true;

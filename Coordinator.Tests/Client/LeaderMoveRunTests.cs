@@ -4,13 +4,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The same as in <see cref="LeaderMoveTests"/>, over connections.</summary>
+/// <summary>Tests the behavior of <see cref="LeaderMoveTests"/> over real connections.</summary>
 public sealed class LeaderMoveRunTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [Fact]
-    public async Task A_busy_client_goes_to_the_leaders_silo_and_keeps_its_locks()
+    public async Task A_busy_client_moves_to_the_leader_server_and_keeps_its_locks()
     {
         StoppedTime time = new();
         FakeCluster[] cluster = [new()];

@@ -3,14 +3,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A busy client goes to the leader's silo, and nothing is lost on the way or when it can't.</summary>
+/// <summary>
+/// Tests that a busy client moves to the leader's server, and that nothing is lost during the move or when the move
+/// fails.
+/// </summary>
 public sealed class LeaderMoveTests
 {
     private const string Leader = "http://leader:5080";
     private readonly MachineHost _host = new(0, 1, ["http://one"], followsLeader: true);
 
     [Fact]
-    public void A_busy_client_goes_to_the_leaders_silo_with_all_that_is_open()
+    public void A_busy_client_moves_to_the_leader_server_with_its_session_and_pending_requests()
     {
         (Holding holding, _) = _host.AcquireNow();
         PutUntilItConnects(_host);
@@ -30,7 +33,7 @@ public sealed class LeaderMoveTests
         Assert.Empty(_host.Lost);
         Assert.Same(holding, Assert.Single(_host.Opened).Holdings.Single());
 
-        // What is still heard of the former connection counts for nothing.
+        // Events from the previous connection are ignored.
         _host.Machine.Disconnected(1, "gone", _host.Now);
         PutThrough(TimeSpan.FromMinutes(5), "");
         Assert.Single(_host.Connects);
@@ -76,12 +79,12 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void One_that_can_not_be_reached_costs_nothing_and_is_tried_ever_more_rarely()
+    public void An_unreachable_leader_server_does_not_disturb_the_client_and_is_retried_with_backoff()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
         _host.Machine.Disconnected(Assert.Single(_host.ConnectsBeside).Link, "refused", _host.Now);
-        // The next one hangs, and is given up.
+        // The next connection attempt hangs and is abandoned.
         PutThrough(TimeSpan.FromHours(1), Leader);
         Assert.InRange(_host.ConnectsBeside.Count, 4, 7);
         Assert.Equal(1, _host.Link);
@@ -90,7 +93,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void Another_cluster_at_that_address_is_left_again()
+    public void The_client_moves_back_if_the_leader_address_belongs_to_another_cluster()
     {
         _host.ClusterId = "a";
         _host.AcquireNow();
@@ -106,7 +109,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void What_has_begun_while_the_connection_was_opened_keeps_the_client_where_it_is()
+    public void A_stream_started_while_the_new_connection_is_opening_cancels_the_move()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
@@ -118,7 +121,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_client_that_reads_more_than_it_writes_stays_where_it_is()
+    public void A_client_that_reads_more_than_it_writes_does_not_move()
     {
         _host.AcquireNow();
         for (int i = 0; i < 1000; i++)
@@ -134,7 +137,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_client_that_asks_for_little_waits_for_long_or_watches_stays_where_it_is()
+    public void A_client_that_writes_rarely_has_a_long_wait_or_watches_does_not_move()
     {
         (int waits, int watches) = (1, 2);
         foreach (int kind in (int[])[0, waits, watches])
@@ -152,7 +155,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void Clients_do_not_come_all_at_once_after_a_change_of_leader()
+    public void Clients_move_at_different_times_after_a_leader_change()
     {
         TimeSpan[] moved = [.. Enumerable.Range(1, 50).Select(seed =>
         {
@@ -174,7 +177,7 @@ public sealed class LeaderMoveTests
             PutThrough(host, TimeSpan.FromMilliseconds(50), Leader, TimeSpan.FromMilliseconds(50));
     }
 
-    /// <summary>One value after the other, each answered at once.</summary>
+    /// <summary>Sends one put per interval and responds to each immediately.</summary>
     private static void PutThrough(MachineHost host, TimeSpan time, string leaderHint, TimeSpan interval)
     {
         for (TimeSpan end = host.Now.Monotonic + time; host.Now.Monotonic < end;)

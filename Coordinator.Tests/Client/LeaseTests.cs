@@ -4,14 +4,14 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Leases: outside any session, safe to repeat, with a deadline of their own (rule 13).</summary>
+/// <summary>Tests leases, which have no session, are safe to retry and have their own deadline (rule 13).</summary>
 public sealed class LeaseTests
 {
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_lease_is_asked_for_without_a_session_and_counts_from_the_sending()
+    public void A_lease_is_requested_without_a_session_and_its_TTL_counts_from_the_send_time()
     {
         object caller = _host.Submit(Acquire());
         _host.Connect();
@@ -27,7 +27,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void It_is_renewed_after_a_third_of_its_life_and_counts_from_the_renewals_sending()
+    public void A_lease_is_renewed_after_a_third_of_its_TTL_and_counts_from_the_renewal_send_time()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
@@ -40,7 +40,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void Without_an_answer_it_is_lost_at_its_deadline()
+    public void A_lease_that_is_not_renewed_is_lost_at_its_deadline()
     {
         Lease lease = Grant(isRenewed: false);
         _host.PassTicking(MachineHost.Validity - TimeSpan.FromMilliseconds(1));
@@ -54,7 +54,7 @@ public sealed class LeaseTests
     [InlineData(true, false, 1)]
     [InlineData(false, false, 0)]
     [InlineData(true, true, 0)]
-    public void A_lease_that_was_given_up_is_released_with_the_next_connection_unless_others_may_renew_it_or_it_has_a_delay(
+    public void A_lost_lease_is_released_on_reconnect_unless_it_is_renewed_manually_or_has_a_lock_delay(
         bool isRenewed, bool hasDelay, int releases)
     {
         Grant(isRenewed, hasDelay);
@@ -67,7 +67,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_renewal_is_repeated_over_connections_and_refused_it_ends_the_lease()
+    public void A_renewal_is_retried_across_connections_and_LeaseNotFound_ends_the_lease()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
@@ -86,7 +86,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_frame_costs_the_same_however_many_leases_there_are()
+    public void The_cost_of_a_frame_does_not_grow_with_the_number_of_leases()
     {
         Grant();
         long one = AllocatedByFrames();
@@ -109,7 +109,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void An_acquire_is_repeated_with_the_same_nonce()
+    public void A_lease_acquire_is_retried_with_the_same_nonce()
     {
         _host.Submit(Acquire());
         _host.Connect();
@@ -120,7 +120,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_that_nobody_waits_for_any_more_is_given_back()
+    public void A_lease_granted_after_its_caller_canceled_is_released()
     {
         AcquireLeaseOperation acquire = Acquire();
         object caller = _host.Submit(acquire);
@@ -135,7 +135,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_name_that_is_taken_is_not_acquired()
+    public void A_lease_that_is_already_held_is_not_acquired()
     {
         object caller = _host.Submit(Acquire());
         _host.Connect();
@@ -144,7 +144,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_release_ends_the_renewals_and_is_never_a_loss()
+    public void Releasing_a_lease_stops_its_renewals_and_is_not_reported_as_a_loss()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
@@ -161,7 +161,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_client_that_stops_gives_its_leases_back()
+    public void Shutdown_releases_the_leases_of_the_client()
     {
         Lease lease = Grant();
         _host.Shutdown();
@@ -173,7 +173,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_that_others_renew_outlives_the_client_that_took_it()
+    public void A_manually_renewed_lease_outlives_the_client_that_acquired_it()
     {
         Lease lease = Grant(isRenewed: false);
         _host.Shutdown();
@@ -183,7 +183,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_client_that_stops_gives_back_what_it_is_still_being_granted_and_repeats_a_release()
+    public void Shutdown_releases_a_lease_that_is_still_being_granted_and_retries_a_pending_release()
     {
         _host.Submit(Acquire());
         _host.Connect();

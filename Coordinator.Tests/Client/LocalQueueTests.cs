@@ -5,7 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tries and waits that meet other callers of the same client, or a limit of the client or the server.
+/// Tests tries (acquires with a zero wait) and waits that compete with other callers of the same client, or that reach
+/// a client or server limit.
 /// </summary>
 public sealed class LocalQueueTests
 {
@@ -109,7 +110,7 @@ public sealed class LocalQueueTests
     [InlineData(true, 0, 0)]
     [InlineData(false, 60, 0)]
     [InlineData(false, 60, 1)]
-    public void Callers_behind_an_unanswered_acquire_time_out_during_an_outage(bool isShared, int firstWaitSeconds, int waitSeconds)
+    public void Callers_behind_an_acquire_without_a_response_time_out_during_an_outage(bool isShared, int firstWaitSeconds, int waitSeconds)
     {
         MachineHost client = Connect(_cluster);
         AcquireRequest request = isShared ? Read : Write;
@@ -198,7 +199,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Simultaneous_tries_of_a_read_lock_all_succeed_when_another_client_only_keeps_the_lock()
+    public void Simultaneous_tries_of_a_read_lock_all_succeed_when_another_client_has_only_cached_the_lock()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
         Holding kept = Take(_cluster, other, Write with { IsKept = true });
@@ -266,7 +267,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Callers_beyond_the_limit_of_the_client_get_free_locks_and_wait_for_busy_ones()
+    public void Callers_beyond_the_client_request_limit_get_free_locks_and_wait_for_busy_ones()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster, openRequestsMax: 2), Connect(_cluster));
         string[] names = ["a", "b", "c", "d"];

@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Requests for several locks neither deadlock with code that keeps a lock order nor starve (rule 20).
+/// Tests that multi-lock requests neither starve nor deadlock with code that follows a lock order (rule 20).
 /// </summary>
 public sealed class LockOrderTests
 {
@@ -82,10 +82,10 @@ public sealed class LockOrderTests
     [InlineData(2, 3, 1)]
     [InlineData(3, 3, 3)]
     [InlineData(4, 2, 2)]
-    public void Tasks_that_keep_a_lock_order_and_tasks_that_acquire_all_at_once_all_make_progress(int seed, int clients, int tasks)
+    public void Tasks_that_follow_a_lock_order_and_multi_lock_tasks_all_make_progress(int seed, int clients, int tasks)
     {
         Random random = new(seed);
-        // The order is not the order of the names.
+        // The lock order deliberately differs from the alphabetical order.
         string[] order = ["c", "a", "d", "b"];
         List<Worker> workers = [.. Enumerable.Range(0, clients * tasks).Select(i => new Worker(_clients[i % clients], Plan, () => random.Next(2), 30))];
 
@@ -110,7 +110,8 @@ public sealed class LockOrderTests
     {
         Assert.InRange(BytesPerWaiter(400), 0, 2 * BytesPerWaiter(50));
 
-        // Each waiter that the client examines causes an allocation, and allocations do not depend on the load.
+        // Each waiter that the client examines causes an allocation. Unlike elapsed time, allocations do not depend on
+        // machine load.
         long BytesPerWaiter(int count)
         {
             MachinesOnState cluster = new(FeatureLevels.Known);
@@ -146,7 +147,7 @@ public sealed class LockOrderTests
     }
 
     /// <summary>
-    /// A task that repeatedly makes the acquires of a plan in order, holds the locks for a while and releases them.
+    /// A task that repeatedly performs the acquires of a plan in order, holds the locks for a while and releases them.
     /// </summary>
     private sealed class Worker(MachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
     {

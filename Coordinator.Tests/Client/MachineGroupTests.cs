@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The machine of one group among three: what its frames say, what it doesn't hear, what it passes on.</summary>
+/// <summary>
+/// Tests the client state machine of one group in a three-group cluster: how it labels frames, which frames it ignores
+/// and which operations it hands to other groups.
+/// </summary>
 public sealed class MachineGroupTests
 {
     private const string OfGroup0 = "users/1";
@@ -12,7 +15,7 @@ public sealed class MachineGroupTests
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(5);
 
     [Fact]
-    public void Every_frame_names_the_machines_group()
+    public void Every_frame_carries_the_group_of_the_machine()
     {
         MachineHost host = new(group: 1, groups: 3) { ShowsObservers = true };
         host.Submit(new AcquireOperation(OfGroup1, Wait));
@@ -39,7 +42,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void The_end_of_another_groups_session_of_the_same_id_ends_nothing()
+    public void SessionEnded_for_the_same_session_id_in_another_group_is_ignored()
     {
         MachineHost host = new(group: 1, groups: 3);
         host.AcquireNow(OfGroup1);
@@ -57,7 +60,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void An_answer_from_another_groups_state_answers_nothing_and_moves_no_position()
+    public void A_response_from_another_group_is_ignored_and_does_not_advance_the_seen_index()
     {
         MachineHost host = new(group: 1, groups: 3);
         object caller = host.Submit(Read());
@@ -81,7 +84,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void A_silo_of_a_cluster_with_another_number_of_groups_is_left_for_the_next()
+    public void A_server_with_a_different_group_count_is_skipped_for_the_next_endpoint()
     {
         MachineHost host = new(group: 1, groups: 3, endpoints: ["http://one", "http://two"]);
         host.Submit(new AcquireOperation(OfGroup1, Wait));
@@ -95,7 +98,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void What_the_first_welcome_shows_to_be_for_other_groups_is_handed_back_unsent_and_in_order()
+    public void Operations_for_other_groups_are_returned_unsent_and_in_order_after_the_first_welcome()
     {
         MachineHost host = new();
         object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), Scope.Of(OfGroup2)));
@@ -120,7 +123,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void What_was_handed_back_waits_on_in_its_group_only_as_long_as_it_was_to_from_the_beginning()
+    public void An_operation_rerouted_to_its_group_keeps_its_original_deadline()
     {
         MachineHost elsewhere = new();
         MachineHost here = new(group: 1, groups: 3);
@@ -150,7 +153,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void Who_waits_for_the_first_welcome_is_told_like_any_other_that_none_came()
+    public void Waiting_for_the_first_welcome_can_time_out_be_canceled_or_be_stopped()
     {
         MachineHost host = new();
         object late = host.Submit(new GreetOperation());

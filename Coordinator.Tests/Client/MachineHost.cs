@@ -4,13 +4,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// A machine on virtual clocks, with its effects sorted by kind. Nothing happens unless a test says so.
+/// Hosts a client state machine on virtual clocks and records its effects by kind. Nothing happens unless the test
+/// drives it.
 /// </summary>
 internal sealed class MachineHost
 {
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
 
-    /// <summary>10 s less 1 % and 20 ms.</summary>
+    /// <summary>The 10 s TTL minus the drift margin of 1 % and 20 ms.</summary>
     public static readonly TimeSpan Validity = TimeSpan.FromMilliseconds(9880);
 
     private readonly List<ClientFrame> _questions = [];
@@ -45,7 +46,9 @@ internal sealed class MachineHost
         Machine = new ClientMachine(Options, Now);
     }
 
-    /// <summary>Of its sessions' nonces: each client of one cluster needs others.</summary>
+    /// <summary>
+    /// Sets the starting value of the session nonces. Clients of the same cluster need distinct nonces.
+    /// </summary>
     public byte FirstNonce { init => _nonce = value; }
 
     public MachineOptions Options { get; }
@@ -61,23 +64,28 @@ internal sealed class MachineHost
 
     public List<int> Disconnects { get; } = [];
 
-    /// <summary>Connections that were to be opened beside the present one.</summary>
+    /// <summary>The connections that the machine asked to open in addition to the current one.</summary>
     public List<(int Link, string Endpoint)> ConnectsBeside { get; } = [];
 
-    /// <summary>Frames not yet looked at by the test.</summary>
+    /// <summary>The sent frames that the test has not examined yet.</summary>
     public Queue<ClientFrame> Sent { get; } = new();
 
-    /// <summary>What the machine sends by itself to hear of its holdings, unless it is to be among what was sent.</summary>
+    /// <summary>
+    /// The session watches that the machine sends to learn about its grants. If <see cref="ShowsObservers"/> is set,
+    /// they go to <see cref="Sent"/> instead.
+    /// </summary>
     public List<ClientFrame> Observers { get; } = [];
 
     public bool ShowsObservers { get; init; }
 
-    /// <summary>Whether the silo reaches a quorum, by which the machine's questions for one are answered.</summary>
+    /// <summary>
+    /// Whether the server reaches a quorum. If it does, the machine's quorum probes get a response automatically.
+    /// </summary>
     public bool HasQuorum { get; set; } = true;
 
     public Dictionary<object, Completion> Completed { get; } = [];
 
-    /// <summary>What streams delivered, in order.</summary>
+    /// <summary>The items that streams delivered, in order.</summary>
     public List<ClientEffect.Arrived> Arrived { get; } = [];
 
     public List<Session> Opened { get; } = [];
@@ -92,14 +100,16 @@ internal sealed class MachineHost
 
     public List<ClientEvent> Logged { get; } = [];
 
-    /// <summary>Names of effects, in order: for tests of the order.</summary>
+    /// <summary>The type names of the effects, in order, for tests that check ordering.</summary>
     public List<string> Order { get; } = [];
 
     public bool IsStopped { get; private set; }
 
     public void Pass(TimeSpan time) => Pass(time, time);
 
-    /// <summary>Lets the two clocks go different ways, then ticks.</summary>
+    /// <summary>
+    /// Advances the monotonic clock and the wall clock by separate amounts, and then ticks the machine.
+    /// </summary>
     public void Pass(TimeSpan monotonic, TimeSpan wall)
     {
         Now = new ClientInstant(Now.Monotonic + monotonic, Now.Wall + wall);
@@ -107,7 +117,7 @@ internal sealed class MachineHost
         Drain();
     }
 
-    /// <summary>Lets time pass tick by tick, each when the machine asks for it.</summary>
+    /// <summary>Advances time, ticking the machine at each instant that it requests.</summary>
     public void PassTicking(TimeSpan time)
     {
         TimeSpan end = Now.Monotonic + time;
@@ -117,7 +127,7 @@ internal sealed class MachineHost
             TimeSpan next = Machine.NextTick() < end ? Machine.NextTick() : end;
             TimeSpan step = next > Now.Monotonic ? next - Now.Monotonic : TimeSpan.Zero;
             Pass(step);
-            Assert.True(++ticks < 10_000, "The machine asks for ticks without an end.");
+            Assert.True(++ticks < 10_000, "The machine keeps requesting ticks without making progress.");
         }
     }
 
@@ -135,7 +145,7 @@ internal sealed class MachineHost
         Drain();
     }
 
-    /// <summary>As the silos say it; empty: they don't.</summary>
+    /// <summary>The cluster id that servers report in their welcome frame, or empty if they report none.</summary>
     public string ClusterId { get; set; } = "";
 
     public void Connect() => Greet(Math.Max(Options.Groups, 1));
@@ -202,7 +212,7 @@ internal sealed class MachineHost
         return frame;
     }
 
-    /// <summary>The frames of one kind among those sent; the rest is passed over.</summary>
+    /// <summary>Returns the next sent frame that matches the predicate, and discards the frames before it.</summary>
     public ClientFrame TakeNext(Func<ClientFrame, bool> isWanted)
     {
         while (true)
@@ -213,7 +223,9 @@ internal sealed class MachineHost
         }
     }
 
-    /// <summary>Submits a first acquire and carries it up to the sent AcquireLock frame.</summary>
+    /// <summary>
+    /// Submits an acquire, connecting and opening a session if necessary, until the AcquireLock frame is sent.
+    /// </summary>
     public (AcquireOperation Operation, object Caller, ClientFrame Frame) StartAcquire(
         TimeSpan wait, string name = "orders/42", long sessionId = 7)
     {

@@ -12,7 +12,7 @@ public sealed class MachinePurityTests
     ];
 
     [Fact]
-    public void Nothing_in_the_machine_keeps_takes_gives_or_uses_a_clock_a_task_or_a_thread()
+    public void No_type_of_the_state_machine_uses_a_clock_a_task_or_a_thread()
     {
         const BindingFlags all = BindingFlags.Instance | BindingFlags.Static | BindingFlags.Public
             | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;

@@ -6,8 +6,8 @@ using Coordinator.Tests.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Clients' machines on the replicated state itself, at any feature level: each frame is applied and answered at once, unless the test
-/// holds it back.
+/// Runs client state machines directly against the replicated state, at any feature level. Each frame is applied and
+/// gets its response immediately, unless the test delays it.
 /// </summary>
 internal sealed class MachinesOnState(int level, StateSettings? settings = null)
 {
@@ -17,12 +17,12 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
     public Group Group { get; } =
         new(CoordinationState.Create(settings ?? StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
 
-    /// <summary>What is held back is on its way for as long as the test likes.</summary>
+    /// <summary>Selects the frames to delay. They stay in flight until the test calls <see cref="LetGo"/>.</summary>
     public Predicate<ClientFrame> IsHeldBack { get; set; } = _ => false;
 
     public List<(MachineHost Host, ClientFrame Frame)> HeldBack { get; } = [];
 
-    /// <summary>How often the state had no room for a request.</summary>
+    /// <summary>The number of requests that the state rejected because the request table was full.</summary>
     public int Refusals { get; private set; }
 
     public MachineHost Add(int openRequestsMax = 1024)
@@ -32,7 +32,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         return host;
     }
 
-    /// <summary>Answers until nobody says anything more.</summary>
+    /// <summary>Serves frames until no client has anything left to send.</summary>
     public void Run()
     {
         while (_hosts.Find(host => host.Sent.Count > 0) is { } host)
@@ -48,7 +48,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         return caller;
     }
 
-    /// <summary>As on a line that has come to life again.</summary>
+    /// <summary>Delivers the delayed frames, as if a stalled connection had recovered.</summary>
     public void LetGo()
     {
         (MachineHost Host, ClientFrame Frame)[] late = [.. HeldBack];
@@ -59,7 +59,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         Run();
     }
 
-    /// <summary>For all clocks; the log's too.</summary>
+    /// <summary>Advances the clocks of all clients, and log time.</summary>
     public void Pass(TimeSpan time)
     {
         TimeSpan end = _hosts[0].Now.Monotonic + time;
@@ -100,7 +100,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         else if (frame.Query is { } query)
         {
             QueryAnswer answer = Group.State.Query(query);
-            // The state is of another group than the machines.
+            // The state has a different group number than the machines.
             answer.Position = null;
             host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
         }

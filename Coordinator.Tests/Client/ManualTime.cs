@@ -1,6 +1,9 @@
 namespace Coordinator.Tests.Client;
 
-/// <summary>Clocks that run with the system's, ahead of it by what a test says; timers are the system's own.</summary>
+/// <summary>
+/// A time provider whose wall clock runs ahead of the system clock by an offset that the test controls. It uses system
+/// timers.
+/// </summary>
 internal sealed class ManualTime : TimeProvider
 {
     private long _wallAheadTicks;

@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A holding with a maximum is lost by the client's clock before the cluster can give it to somebody else (rule 13).</summary>
+/// <summary>
+/// Tests that the client treats a grant with a <c>MaxHold</c> as lost before the cluster can grant it to another client
+/// (rule 13).
+/// </summary>
 public sealed class MaximumHoldTests
 {
     private static readonly TimeSpan Hold = TimeSpan.FromSeconds(4);
@@ -11,7 +14,7 @@ public sealed class MaximumHoldTests
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_prompt_grant_counts_from_its_sending()
+    public void MaxHold_of_an_immediate_grant_counts_from_the_send_time()
     {
         var (caller, frame) = Start();
         Assert.Equal(4_000_000, frame.Command.AcquireLock.MaxHoldUs);
@@ -34,14 +37,14 @@ public sealed class MaximumHoldTests
         _host.Answer(frame, Outcome.Granted, 42);
 
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
-        // 200 ms less 1 % and 20 ms, counted from the sending.
+        // 200 ms minus 1 % and 20 ms, counted from the send time.
         Assert.Equal(TimeSpan.FromMilliseconds(98), holding.Lifetime!.Remaining(_host.Now));
     }
 
     [Theory]
     [InlineData(4000, 3940)]
     [InlineData(2000, 2940)]
-    public void A_grant_after_a_short_wait_is_returned_at_once_and_the_measurement_only_extends_it(int measuredMs, int remainingMs)
+    public void A_grant_after_a_short_wait_is_returned_immediately_and_reading_its_remaining_time_only_extends_it(int measuredMs, int remainingMs)
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(1));
@@ -55,7 +58,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_lost_holding_is_released_and_the_next_of_the_client_is_served()
+    public void An_expired_grant_is_released_and_the_next_local_caller_is_served()
     {
         var (_, frame) = Start();
         _host.Answer(frame, Outcome.Granted, 42);
@@ -69,7 +72,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void After_a_wait_what_is_left_is_read_behind_a_mark_in_the_log_and_counts_from_the_marks_sending()
+    public void After_a_long_wait_the_remaining_time_is_read_after_a_log_marker_and_counts_from_its_send_time()
     {
         object caller = GrantLate(out ClientFrame mark);
         Assert.Equal(1, mark.Command.CancelWait.RequestId);
@@ -80,7 +83,7 @@ public sealed class MaximumHoldTests
         AnswerRemaining(TimeSpan.FromSeconds(3));
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
 
-        // 3 s less 1 % and 20 ms, of which half a second has passed.
+        // 3 s minus 1 % and 20 ms, of which half a second has passed.
         PassAlive(TimeSpan.FromMilliseconds(2449));
         Assert.Empty(_host.LostHoldings);
         PassAlive(TimeSpan.FromMilliseconds(1));
@@ -88,7 +91,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void What_is_over_before_it_could_be_handed_out_is_handed_out_lost()
+    public void A_grant_that_expires_before_it_is_returned_is_returned_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
         _host.Answer(mark, ErrorCode.NotWaiting);
@@ -98,7 +101,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_caller_that_leaves_while_the_rest_is_read_gets_nothing_and_the_lock_is_released()
+    public void Canceling_while_the_remaining_time_is_read_releases_the_lock()
     {
         AcquireOperation acquire = new(Limited, Timeout.InfiniteTimeSpan);
         object caller = _host.Submit(acquire);
@@ -113,7 +116,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_session_lost_while_the_rest_is_read_leaves_no_caller_waiting()
+    public void Losing_the_session_while_the_remaining_time_is_read_completes_the_acquire_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
         _host.Answer(mark, Outcome.Granted, 42);
@@ -125,7 +128,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void Who_enters_once_more_has_what_is_left_of_the_first_entering()
+    public void A_reentry_expires_together_with_the_first_grant()
     {
         var (_, frame) = Start(Limited with { IsShared = true });
         _host.Answer(frame, Outcome.Granted, 42);
@@ -139,7 +142,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void An_upgrade_that_was_waited_for_has_all_of_its_maximum()
+    public void An_upgrade_that_had_to_wait_gets_its_full_MaxHold()
     {
         var (reader, frame) = Start(Limited with { IsShared = true });
         _host.Answer(frame, Outcome.Granted, 41);
@@ -191,7 +194,7 @@ public sealed class MaximumHoldTests
         });
     }
 
-    /// <summary>Time passes, and the session's keep-alives are answered.</summary>
+    /// <summary>Advances time while responding to the session's keep-alives.</summary>
     private void PassAlive(TimeSpan time)
     {
         TimeSpan end = _host.Now.Monotonic + time;

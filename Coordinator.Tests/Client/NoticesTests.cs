@@ -3,14 +3,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Holdings that end against their holders' will, by what the silo says that the session holds.</summary>
+/// <summary>
+/// Tests how the client detects revoked grants from the server's list of the grants that the session holds.
+/// </summary>
 public sealed class NoticesTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void The_session_is_observed_from_its_first_grant_on_and_anew_on_each_connection()
+    public void The_session_is_watched_from_its_first_grant_and_again_on_each_new_connection()
     {
         var (_, _, frame) = _host.StartAcquire(FiveSeconds, "a");
         Assert.Empty(_host.Observers);
@@ -27,7 +29,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void What_is_not_in_the_list_any_more_is_lost_and_the_rest_is_not()
+    public void Only_grants_missing_from_the_server_list_are_lost()
     {
         var (gone, _) = _host.AcquireNow("a", 42);
         _host.AcquireNow("b", 43);
@@ -41,7 +43,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_list_from_before_a_grant_says_nothing_of_it()
+    public void A_list_older_than_a_grant_does_not_affect_the_grant()
     {
         _host.AcquireNow("a", 42);
         Tell(index: 41);
@@ -51,7 +53,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_request_to_release_is_told_once_and_changes_nothing()
+    public void A_release_request_is_reported_once_and_does_not_end_the_grant()
     {
         var (holding, _) = _host.AcquireNow("a", 42);
         SessionHolding asked = new() { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" };
@@ -63,7 +65,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_reader_that_enters_once_more_is_told_of_the_request_that_came_before()
+    public void A_reentering_reader_is_notified_of_an_earlier_release_request()
     {
         Holding first = ReadNow();
         Tell(50, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" });
@@ -77,7 +79,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_grant_that_a_list_without_it_has_overtaken_is_lost()
+    public void A_grant_that_arrives_after_a_newer_list_without_it_is_lost()
     {
         _host.AcquireNow("a", 42);
         object caller = _host.Submit(new AcquireOperation("b", FiveSeconds));
@@ -93,7 +95,7 @@ public sealed class NoticesTests
     [Theory]
     [InlineData(42)]
     [InlineData(50)]
-    public void While_an_upgrade_is_under_way_either_token_will_do(long token)
+    public void During_an_upgrade_the_list_can_contain_the_old_or_the_new_token(long token)
     {
         Holding read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
@@ -104,7 +106,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void An_upgrade_that_finds_nothing_to_upgrade_tells_of_the_loss()
+    public void An_upgrade_rejected_with_LockNotHeld_marks_the_read_lock_as_lost()
     {
         Holding read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
@@ -113,7 +115,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void An_upgrade_that_was_taken_back_left_its_token()
+    public void A_read_lock_is_recognized_by_the_token_of_its_canceled_upgrade()
     {
         Holding read = ReadNow();
         AcquireOperation upgrade = new(read, FiveSeconds);
@@ -128,7 +130,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_reader_that_is_granted_anew_tells_of_the_loss_of_the_one_before()
+    public void A_reentry_granted_with_a_new_token_marks_the_previous_read_lock_as_lost()
     {
         Holding first = ReadNow();
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
@@ -140,7 +142,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void Of_several_locks_the_loss_of_one_gives_back_the_others()
+    public void Losing_one_lock_of_a_multi_lock_grant_releases_the_others()
     {
         Holding both = AcquireTwoNow();
 
@@ -152,7 +154,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_release_of_several_locks_that_were_lost_ends_when_all_of_them_are_given_back()
+    public void Releasing_a_lost_multi_lock_grant_completes_when_every_lock_is_released()
     {
         Holding both = AcquireTwoNow();
         Tell(50, new SessionHolding { Name = "b", Token = 42 });
@@ -170,7 +172,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_release_of_several_locks_of_which_one_is_not_confirmed_ends_with_the_request_time_out()
+    public void A_multi_lock_release_with_one_unconfirmed_lock_completes_at_the_request_timeout()
     {
         Holding both = AcquireTwoNow();
         object caller = _host.Submit(new ReleaseOperation(both));
@@ -183,7 +185,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void Permits_with_one_token_are_told_apart_by_their_requests()
+    public void Permits_with_the_same_token_are_distinguished_by_request_id()
     {
         AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
         object first = _host.Submit(new AcquireOperation(one, FiveSeconds));
@@ -220,7 +222,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void Of_permits_with_one_token_the_cluster_may_have_ended_another_ones()
+    public void Permits_with_the_same_token_stay_held_if_the_cluster_released_a_different_one_of_them()
     {
         AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
         Holding[] held = [Grant(), Grant(), Grant()];

@@ -2,7 +2,9 @@ using Aspire.Hosting;
 
 namespace Coordinator.Tests.Client
 {
-    /// <summary>The page of Coordinator.Hosting.Aspire, as <see cref="PageExamplesTests"/> compares it.</summary>
+    /// <summary>
+    /// The example on the page of Coordinator.Hosting.Aspire. <see cref="PageExamplesTests"/> compares the two.
+    /// </summary>
     internal static class AspirePageExample
     {
         public static void Run(string[] args)
@@ -23,7 +25,7 @@ namespace Coordinator.Tests.Client
 
 namespace Projects
 {
-    /// <summary>As Aspire's build makes one for each project that an application refers to.</summary>
+    /// <summary>Stands in for the metadata class that the Aspire build generates for each referenced project.</summary>
     internal sealed class Shop : IProjectMetadata
     {
         public string ProjectPath => "../Shop/Shop.csproj";

@@ -9,7 +9,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Client;
 
-/// <content>Of applications with nothing beside them.</content>
+/// <summary>Examples for applications that host Coordinator in-process.</summary>
 internal static partial class PageExamples
 {
     internal static void InApplication(string[] args)
@@ -22,21 +22,21 @@ internal static partial class PageExamples
         app.MapGet("/ship/{order}", async (string order, CoordinatorClient coordinator) =>
         {
             await using LockHandle held = await coordinator.Locks.AcquireAsync($"orders/{order}", TimeSpan.FromSeconds(10));
-            await Task.Delay(2000, held.LostToken); // Your work: no other instance does it meanwhile.
+            await Task.Delay(2000, held.LostToken); // Your work, exclusive across all instances.
             return $"Order {order} is shipped, with token {held.FencingToken}.";
         });
 
         app.Run();
 
         builder.AddCoordinator("shop", options => options.Port = 17400);
-        builder.AddCoordinator("shop", options => options.Connections = InstanceConnections.ThroughDatabase); // With using Coordinator.InApplication.
-        app.MapCoordinator().RequireAuthorization("operator"); // A policy of your application.
+        builder.AddCoordinator("shop", options => options.Connections = InstanceConnections.ThroughDatabase); // Requires using Coordinator.InApplication.
+        app.MapCoordinator().RequireAuthorization("operator"); // A policy that your application defines.
 
-        builder.Configuration.AddCoordinator("app/"); // After builder.AddCoordinator, with using Coordinator.Configuration.
+        builder.Configuration.AddCoordinator("app/"); // Call after builder.AddCoordinator. Requires using Coordinator.Configuration.
 
         NpgsqlDataSource dataSource = NpgsqlDataSource.Create("");
         builder.AddCoordinator(dataSource);
-        builder.AddCoordinator(services => services.GetRequiredService<NpgsqlDataSource>()); // One that is a service.
+        builder.AddCoordinator(services => services.GetRequiredService<NpgsqlDataSource>()); // A registered data source.
 
         builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = TimeSpan.FromMinutes(3));
     }
@@ -47,7 +47,7 @@ internal static partial class PageExamples
         {
             while (true)
             {
-                Console.WriteLine("This instance cleans up."); // The others don't, until it ends.
+                Console.WriteLine("This instance cleans up."); // Only the leader runs this.
                 await Task.Delay(5000, stoppingToken);
             }
         }

@@ -9,19 +9,19 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Client;
 
-/// <content>Of scheduled jobs.</content>
+/// <summary>Examples for scheduled jobs.</summary>
 internal static partial class PageExamples
 {
     internal static async Task JobsAsync(WebApplicationBuilder builder, CoordinatorClient client)
     {
-        builder.AddCoordinator("shop");    // The application's own database, and nothing beside it.
+        builder.AddCoordinator("shop");    // Needs only the application's database.
         builder.Services.AddDbContext<ShopDbContext>(options => options.UseNpgsql(builder.Configuration.GetConnectionString("shop")).UseFences());
         builder.Services.AddScheduledJob<Billing>("billing/nightly", job =>
         {
             job.Schedule = "0 2 * * *";
             job.TimeZone = "Europe/Berlin";
             job.OnLostRun = LostRun.StartAgain;
-            job.FenceWrites<ShopDbContext>();    // Late writes are refused.
+            job.FenceWrites<ShopDbContext>();    // Rejects writes of a lost run.
         });
 
         builder.Services.AddScheduledJob<Billing>("billing/nightly", job => job.Schedule = "0 2 * * *");
@@ -51,18 +51,18 @@ internal static partial class PageExamples
         protected override async Task RunAsync(HoldingHandle held, CancellationToken stopping)
         {
             await shop.Database.MigrateAsync(stopping);
-            await shop.Database.InstallFencesAsync(stopping);    // For FenceWrites: changes nothing where they are.
+            await shop.Database.InstallFencesAsync(stopping);    // Required by FenceWrites. Idempotent.
         }
     }
 
-    /// <summary>As Quartz.NET wants it.</summary>
+    /// <summary>A job with the signature that Quartz.NET requires.</summary>
     internal sealed class QuartzBilling(CoordinatorClient client, ShopDbContext shop)
     {
         public async Task Execute(IJobExecutionContext context)
         {
             await using LockHandle? held = await client.Locks.TryAcquireAsync("billing/nightly");
             if (held is null)
-                return;    // Another worker is at it.
+                return;    // Another worker is running the job.
             using FenceScope scope = held.FenceSaveChanges();
             await shop.BillAsync(DateOnly.FromDateTime(context.FireTimeUtc.Date), held.LostToken);
         }

@@ -4,7 +4,9 @@ using Microsoft.AspNetCore.Builder;
 
 namespace Coordinator.Tests.Client;
 
-/// <content>Of docs/moving.md. These are run too, against a group that has nothing below their names.</content>
+/// <summary>
+/// Examples from docs/moving.md. The tests also run them, against a group in which their names are unused.
+/// </summary>
 internal static partial class PageExamples
 {
     internal static async Task MovingAsync(CoordinatorClient client)
@@ -31,7 +33,7 @@ internal static partial class PageExamples
         AcquireOptions once = new() { AtLeastFor = TimeSpan.FromMinutes(10) };
         await using LockHandle? job = await client.Locks.TryAcquireAsync("jobs/nightly", once);
         if (job is not null)
-            await Task.Delay(100, job.LostToken);    // The job; what it writes to gets job.FencingToken.
+            await Task.Delay(100, job.LostToken);    // The job. Pass job.FencingToken with its writes.
         Assert.NotNull(job);
 
         Task<ConfigUpdate> next = client.Configuration.WatchPrefixAsync("app/").FirstAsync().AsTask();

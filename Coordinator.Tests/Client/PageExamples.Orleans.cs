@@ -7,7 +7,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Tests.Client;
 
-/// <content>Of Orleans applications that have Coordinator's peers, and serve its clients too.</content>
+/// <summary>Examples for Orleans applications that host Coordinator peers and also serve Coordinator clients.</summary>
 internal static partial class PageExamples
 {
     internal static void ServedByAnApplication(WebApplicationBuilder builder)
@@ -16,7 +16,7 @@ internal static partial class PageExamples
         {
             options.RequireAuthentication = true;
             options.AllowedHosts = ["shop.example"];
-            options.OperatorToken = builder.Configuration["Coordinator:OperatorToken"]; // Whoever has it may do everything.
+            options.OperatorToken = builder.Configuration["Coordinator:OperatorToken"]; // Grants all permissions.
         });
         WebApplication app = builder.Build();
         app.Map("/coordinator", below =>

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Client;
 
-/// <content>Of Orleans applications that keep their data in Coordinator.</content>
+/// <summary>Examples for Orleans applications that store their data in Coordinator.</summary>
 internal static partial class PageExamples
 {
     internal static void OrleansProviders(WebApplicationBuilder builder)

@@ -10,7 +10,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Client;
 
-/// <content>Of applications.</content>
+/// <summary>Examples for hosted applications.</summary>
 internal static partial class PageExamples
 {
     internal static async Task ServicesAsync(WebApplicationBuilder builder, WebApplication app)
@@ -47,7 +47,7 @@ internal static partial class PageExamples
                     await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(lost);
                     await connection.AssertFenceAsync(held, transaction, lost);
                     await ShipAsync(id, connection, transaction);
-                    await transaction.CommitAsync(CancellationToken.None);    // What became of it has to be known.
+                    await transaction.CommitAsync(CancellationToken.None);    // Not canceled, so the outcome is known.
                 });
                 return Results.Ok();
             }
@@ -88,7 +88,7 @@ internal static partial class PageExamples
     {
         IReadOnlyList<Setting> changes = SettingsFile.Read("new.json");
         SettingsRelease release = await client.Configuration.ReleaseAsync("app/", changes, first: "canary");
-        await release.WaitUntilAdoptedAsync();    // All canaries run with it, and have been well for five seconds.
+        await release.WaitUntilAdoptedAsync();    // All canaries have adopted it and been healthy for 5 s.
         await release.PublishAsync();             // Or DropAsync().
     }
 

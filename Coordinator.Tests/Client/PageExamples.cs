@@ -17,8 +17,8 @@ using Orleans;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// The examples of the pages, word for word, those of a page in one method: so they compile as a reader pastes them. Never
-/// called: they need a silo. Each member that they use is tried against a real one elsewhere.
+/// The documentation examples, copied verbatim with one method per page, to prove that they compile as a reader pastes
+/// them. They need a server and are never called. Other tests exercise each member that they use against a real server.
 /// </summary>
 internal static partial class PageExamples
 {
@@ -28,17 +28,17 @@ internal static partial class PageExamples
 
         await using (LockHandle held = await client.Locks.AcquireAsync("orders/43", TimeSpan.FromSeconds(30)))
         {
-            // What the lock protects refuses a token lower than the highest it has seen, here in a column bigint NOT NULL DEFAULT 0:
+            // The resource rejects a token lower than the highest it has seen (fence bigint NOT NULL DEFAULT 0):
             // UPDATE orders SET state = 'shipped', fence = @token WHERE id = 43 AND fence <= @token
             Console.WriteLine($"Order 43 is mine, with token {held.FencingToken}.");
-            await Task.Delay(1000, held.LostToken); // Your work: it is cancelled when the lock is lost.
+            await Task.Delay(1000, held.LostToken); // Your work. It is canceled if the lock is lost.
         }
 
         await client.Configuration.PutAsync("orders/currency", "EUR");
         string currency = (await client.Configuration.GetAsync("orders/currency"))!.GetString();
         Console.WriteLine($"The currency is {currency}. Ctrl-C ends this; change it meanwhile:");
 
-        // Over restarts and fail-overs, with no change missing and none twice.
+        // Delivers every change exactly once, across restarts and failovers.
         await foreach (ConfigUpdate update in client.Configuration.WatchPrefixAsync("orders/"))
         {
             foreach (ConfigChange change in update.Changes)
@@ -51,7 +51,7 @@ internal static partial class PageExamples
         await using var client = new CoordinatorClient("http://127.0.0.1:7400");
 
         await using LockHandle held = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(30));
-        // What the lock protects refuses a token lower than the highest it has seen, here in a column bigint NOT NULL DEFAULT 0:
+        // The resource rejects a token lower than the highest it has seen (fence bigint NOT NULL DEFAULT 0):
         // UPDATE orders SET state = 'shipped', fence = @token WHERE id = 42 AND fence <= @token
         Console.WriteLine($"Order 42 is mine, with token {held.FencingToken}.");
     }
@@ -59,7 +59,7 @@ internal static partial class PageExamples
     internal static async Task ClientLockAsync(CoordinatorClient client)
     {
         await using LockHandle held = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(30));
-        await Task.Delay(1000, held.LostToken);    // Your work: it is cancelled if the lock is lost.
+        await Task.Delay(1000, held.LostToken);    // Your work. It is canceled if the lock is lost.
 
         await using LockHandle? free = await client.Locks.TryAcquireAsync("orders/42");
         if (free is null)
@@ -75,7 +75,7 @@ internal static partial class PageExamples
 
         AcquireOptions options = new() { Wait = TimeSpan.FromSeconds(30), MaxHold = TimeSpan.FromMinutes(5), Label = "nightly" };
         await using (LockHandle both = await client.Locks.AcquireAllAsync(["orders/42", "orders/stock"], options))
-            await Task.Delay(100, both.LostToken);    // The work; what it writes to gets both.FencingToken.
+            await Task.Delay(100, both.LostToken);    // Your work. Pass both.FencingToken with its writes.
 
         if (await client.Locks.DescribeAsync("orders/42") is { } busy)
             Console.WriteLine(busy);
@@ -89,7 +89,7 @@ internal static partial class PageExamples
         await handle.DowngradeAsync();
 
         await using ReaderWriterLockHandle stock = await client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("stock/7");
-        // Others read beside it, nobody writes, and nobody else may upgrade.
+        // Other clients can read, but cannot write or upgrade.
         if (await stock.TryUpgradeAsync(TimeSpan.FromSeconds(5)))
             Console.WriteLine($"Stock 7 is written with token {stock.FencingToken}.");
 
@@ -116,21 +116,21 @@ internal static partial class PageExamples
     {
         await using var client = new CoordinatorClient("http://127.0.0.1:7400");
         CoordinatorConfiguration configuration = client.Configuration;
-        CancellationToken stopping = CancellationToken.None;    // In a service: its stoppingToken.
+        CancellationToken stopping = CancellationToken.None;    // In a service, use stoppingToken.
 
         await configuration.PutAsync("app/colour", "green");                     // text, as UTF-8
         int[] sizes = [10, 20];
         await configuration.PutJsonAsync("app/sizes", sizes);                    // JSON
         await configuration.PutAsync("app/logo", new byte[] { 0x89, 0x50 }, new() { ContentType = "image/png" });
 
-        ConfigEntry? entry = await configuration.GetAsync("app/colour");         // null: no such key
+        ConfigEntry? entry = await configuration.GetAsync("app/colour");         // null if the key does not exist
         string colour = entry!.GetString();
         int[]? stored = (await configuration.GetAsync("app/sizes"))!.GetJson<int[]>();
 
-        await foreach (ConfigEntry setting in configuration.ListAsync("app/"))   // in order of keys, all of one revision
+        await foreach (ConfigEntry setting in configuration.ListAsync("app/"))   // in key order, at one revision
             Console.WriteLine($"{setting.Key} = {setting.GetString()}");
         long settings = await configuration.CountAsync("app/");
-        await configuration.DeleteAsync("app/logo");                             // false: there was none
+        await configuration.DeleteAsync("app/logo");                             // false if the key did not exist
 
         await configuration.PutAsync("app/colour", "blue", new() { ExpectedVersion = entry.Version });
         await configuration.PutAsync("shop/stock/42", "12", new() { MustNotExist = true });
@@ -147,9 +147,9 @@ internal static partial class PageExamples
         ConfigEntry? then = await configuration.GetAsync("shop/stock/42", new() { Revision = revision });
         ConfigSnapshot all = await configuration.SnapshotAsync("shop/stock/", new() { Revision = revision });
 
-        long hourAgo = await configuration.FindRevisionAsync(DateTimeOffset.Now.AddHours(-1), "shop/stock/");   // what was in force then
-        await configuration.RollBackAsync("shop/stock/", revision);   // as one new revision; keys created since are deleted
-        await configuration.CompactAsync(revision);              // forgets what was before it
+        long hourAgo = await configuration.FindRevisionAsync(DateTimeOffset.Now.AddHours(-1), "shop/stock/");   // the revision at that time
+        await configuration.RollBackAsync("shop/stock/", revision);   // one new revision; deletes newer keys
+        await configuration.CompactAsync(revision);              // discards earlier history
 
         await foreach (ConfigUpdate update in configuration.WatchPrefixAsync("app/", cancellationToken: stopping))
         {
@@ -181,7 +181,7 @@ internal static partial class PageExamples
             }
             catch (RevisionCompactedException)
             {
-                // So far behind that history has been forgotten: read anew.
+                // The missed revisions were compacted. Take a new snapshot.
             }
         }
     }
@@ -198,12 +198,12 @@ internal static partial class PageExamples
     {
         builder.UseOrleans(silo =>
         {
-            // The application's own clustering, and reminders if it has any.
+            // Configure the application's own clustering and reminders as usual.
             silo.UseCoordinatorMembership();
             silo.UseCoordinator(new OrleansGroupOptions
             {
                 ConnectionString = "Host=…;Database=coordinator",
-                WitnessFolder = "/var/lib/shop/witness", // Without it nobody notices when this database is restored from an old copy.
+                WitnessFolder = "/var/lib/shop/witness", // Detects a restore of the database from an old backup.
             });
         });
     }
@@ -224,7 +224,7 @@ internal static partial class PageExamples
     internal static async Task FencesAsync(CoordinatorClient client)
     {
         await using NpgsqlDataSource database = NpgsqlDataSource.Create("Host=…;Database=shop");
-        await database.InstallFencesAsync();    // At each start, if you like: it changes nothing where the fences are.
+        await database.InstallFencesAsync();    // Idempotent, so it can run at every start.
 
         await using LockHandle held = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(30));
         await using NpgsqlConnection connection = await database.OpenConnectionAsync();
@@ -240,7 +240,7 @@ internal static partial class PageExamples
         DbContextOptions<ShopContext> options =
             new DbContextOptionsBuilder<ShopContext>().UseNpgsql("Host=…;Database=shop").UseFences().Options;
         await using ShopContext shop = new(options);
-        await shop.Database.InstallFencesAsync();    // At each start, if you like: it changes nothing where the fences are.
+        await shop.Database.InstallFencesAsync();    // Idempotent, so it can run at every start.
 
         await using LockHandle held = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(30));
         using FenceScope scope = held.FenceSaveChanges();

@@ -8,11 +8,11 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What docs/testkit.md and the test kit's readme show: these run.</summary>
+/// <summary>The examples from docs/testkit.md and the test kit's README. They run as tests.</summary>
 public sealed class PageExamplesOfTesting
 {
     [Fact]
-    public async Task A_worker_that_was_paused_overwrites_nothing()
+    public async Task A_paused_worker_cannot_overwrite_newer_data()
     {
         await using var cluster = new TestCluster();
         TestFence orders = new();
@@ -51,7 +51,7 @@ public sealed class PageExamplesOfTesting
     }
 
     [Fact]
-    public async Task A_year_of_nights_has_a_run_each_and_one_whose_holder_stands_still_is_started_again()
+    public async Task A_nightly_job_runs_once_per_night_and_a_run_with_a_paused_holder_is_restarted()
     {
         Func<JobRun, Task> nightly = _ => Task.CompletedTask;
         await using var cluster = new TestCluster();
@@ -91,7 +91,7 @@ public sealed class PageExamplesOfTesting
     }
 
     [Fact]
-    public async Task A_change_of_the_currency_is_seen()
+    public async Task A_configuration_change_reaches_the_application()
     {
         await using var cluster = new TestCluster();
         CoordinatorClient client = cluster.CreateClient();

@@ -3,7 +3,9 @@ using Coordinator.Tests.Raft;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What the pages show in C# is what compiles in <see cref="PageExamples"/>.</summary>
+/// <summary>
+/// Checks that the C# examples in the documentation match the compiled code in <see cref="PageExamples"/>.
+/// </summary>
 public sealed partial class PageExamplesTests
 {
     private static readonly string Compiled = WordsOf(string.Join('\n', Directory
@@ -38,9 +40,9 @@ public sealed partial class PageExamplesTests
     [InlineData("integrations/Coordinator.Testing/README.md", 1)]
     [InlineData("integrations/Coordinator.Hosting.Aspire/README.md", 1)]
     [InlineData("docs/containers.md", 1)]
-    public void The_examples_of_a_page_compile_as_they_stand(string page, int count)
+    public void The_examples_of_a_page_compile_as_written(string page, int count)
     {
-        // A fenced grain needs an interface and a silo: it is tried in TestGrains.
+        // The fenced grain example needs an interface and a silo, so TestGrains covers it instead.
         string[] examples = [.. ProjectFiles.Read(page).Split("```csharp\n").Skip(1).Select(part => part.Split("```")[0])
             .Where(example => !example.StartsWith("public ", StringComparison.Ordinal))];
         Assert.Equal(count, examples.Length);
@@ -49,7 +51,7 @@ public sealed partial class PageExamplesTests
     }
 
     [Fact]
-    public void The_calls_in_the_tables_of_the_page_about_moving_over_compile_too()
+    public void The_calls_in_the_tables_of_the_migration_page_compile()
     {
         string[] calls = [.. InlineCode().Matches(ProjectFiles.Read("docs/moving.md")).Select(match => match.Groups[1].Value)];
         Assert.InRange(calls.Length, 10, 50);
@@ -59,7 +61,9 @@ public sealed partial class PageExamplesTests
     [GeneratedRegex(@"`((?:client|builder)\.[^`]+)`")]
     private static partial Regex InlineCode();
 
-    /// <summary>Where the examples are compiled all of them stand at the top.</summary>
+    /// <summary>
+    /// Matches a using directive. The compiled examples have all their directives at the top of the file.
+    /// </summary>
     [GeneratedRegex(@"^using [A-Za-z.]+;\n", RegexOptions.Multiline)]
     private static partial Regex UsingLine();
 

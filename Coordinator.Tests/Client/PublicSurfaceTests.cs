@@ -14,8 +14,8 @@ using Coordinator.Tests.Architecture;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// What users of the client can write, as a text that is kept beside this test: a change of it is a change of their code,
-/// and should be seen as one.
+/// Compares the public API of each client package with a text file next to this test. An API change affects users'
+/// code, so it must be visible in review.
 /// </summary>
 public sealed class PublicSurfaceTests
 {
@@ -29,14 +29,14 @@ public sealed class PublicSurfaceTests
     [InlineData(typeof(FenceScope), "PublicSurface.Fences.EntityFramework.txt")]
     [InlineData(typeof(CoordinatorDistributedSynchronizationProvider), "PublicSurface.DistributedLock.txt")]
     [InlineData(typeof(TestCluster), "PublicSurface.Testing.txt")]
-    public void The_public_surface_is_the_one_that_is_written_down(Type ofAssembly, string file)
+    public void The_public_API_matches_the_recorded_listing(Type ofAssembly, string file)
     {
         string path = System.IO.Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "Client", file);
         string actual = Describe(ofAssembly.Assembly);
 
         string expected = File.ReadAllText(path).ReplaceLineEndings("\n");
 
-        Assert.True(expected == actual, $"{path} differs from the public surface, which is now:\n{actual}");
+        Assert.True(expected == actual, $"{path} does not match the public API. The current API is:\n{actual}");
     }
 
     private static string Describe(Assembly assembly)
@@ -59,7 +59,7 @@ public sealed class PublicSurfaceTests
         return string.Join('\n', lines) + "\n";
     }
 
-    /// <summary>Null: not for users.</summary>
+    /// <summary>Describes a member, or returns <see langword="null"/> if it is not part of the public API.</summary>
     private static string? Describe(MemberInfo member) => member switch
     {
         ConstructorInfo constructor when IsVisible(constructor) => $"{Access(constructor)}new({Parameters(constructor)})",

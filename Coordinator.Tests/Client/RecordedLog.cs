@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Keeps what a client logs, and lets a test take part in it.</summary>
+/// <summary>Records the log entries of a client, and optionally invokes a test callback for each entry.</summary>
 internal sealed class RecordedLog(Action<LogLevel>? told = null) : ILoggerFactory, ILogger
 {
     public ConcurrentQueue<(int Id, LogLevel Level, string Text)> Lines { get; } = [];

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Request ids, repeats, links and leaders (rule 14).</summary>
+/// <summary>Tests request ids, retries, reconnects and leader hints (rule 14).</summary>
 public sealed class RetryTests
 {
     private readonly MachineHost _host = new();
@@ -13,7 +13,7 @@ public sealed class RetryTests
         new(new Command { PutConfig = new PutConfig { Key = key } });
 
     [Fact]
-    public void Request_ids_count_up_from_one_and_carry_what_is_answered()
+    public void Request_ids_increase_from_one_and_AnsweredBelow_tracks_the_oldest_pending_request()
     {
         var (_, _, first) = _host.StartAcquire(TimeSpan.Zero, "a");
         _host.Submit(Put());
@@ -32,7 +32,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void What_is_open_is_repeated_byte_for_byte_and_in_order_on_the_next_link()
+    public void Pending_requests_are_resent_unchanged_and_in_order_on_the_next_connection()
     {
         var (_, _, acquire) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Submit(Put());
@@ -47,7 +47,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_lost_answer_is_given_again_to_the_repeat_and_told_once()
+    public void A_request_whose_response_was_lost_completes_once_from_the_response_to_its_retry()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         int old = _host.Link;
@@ -60,7 +60,7 @@ public sealed class RetryTests
             CorrelationId = frame.CorrelationId,
             Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Granted, Token = 42 } },
         };
-        // What an earlier link still delivers counts for nothing: the repeat is answered too.
+        // A response from the previous connection is ignored, because the retry gets its own response.
         _host.Receive(old, answer);
         Assert.Empty(_host.Completed);
         _host.Answer(repeat, Outcome.Granted, 42);
@@ -75,7 +75,7 @@ public sealed class RetryTests
     [InlineData(ErrorCode.Stopping)]
     [InlineData(ErrorCode.StorageUnavailable)]
     [InlineData(ErrorCode.OutcomeUnknown)]
-    public void A_refusal_that_says_nothing_about_the_request_is_followed_by_the_same_bytes_after_a_pause(ErrorCode error)
+    public void A_transient_rejection_is_retried_with_the_same_request_after_a_delay(ErrorCode error)
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -91,7 +91,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_release_for_which_a_silo_has_no_room_beside_the_waits_makes_one_of_them_give_way()
+    public void A_release_rejected_as_overloaded_suspends_one_wait_to_make_room()
     {
         var (holding, _) = _host.AcquireNow();
         ClientFrame wait = new();
@@ -117,7 +117,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void However_many_requests_wait_a_lock_can_be_downgraded_and_released()
+    public void A_lock_can_be_downgraded_and_released_even_at_the_open_request_limit()
     {
         MachineHost host = new(openRequestsMax: 1);
         var (holding, _) = host.AcquireNow();
@@ -137,7 +137,7 @@ public sealed class RetryTests
     [InlineData(ErrorCode.ValueTooLarge)]
     [InlineData(ErrorCode.KeyNotFound)]
     [InlineData(ErrorCode.TooManySessions)]
-    public void A_final_refusal_ends_the_request(ErrorCode error)
+    public void A_permanent_rejection_completes_the_request(ErrorCode error)
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -146,7 +146,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_session_that_is_refused_for_good_fails_those_who_wait_for_it()
+    public void A_permanently_rejected_session_fails_the_requests_that_wait_for_it()
     {
         object caller = _host.Submit(Put());
         _host.Connect();
@@ -155,7 +155,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_write_that_was_sent_and_is_unanswered_at_the_time_out_is_unknown_and_can_not_happen_later()
+    public void A_sent_write_that_times_out_has_an_unknown_outcome_and_is_revoked()
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -177,7 +177,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_write_that_was_never_sent_is_a_plain_time_out()
+    public void A_write_that_was_never_sent_fails_with_a_plain_timeout()
     {
         object caller = _host.Submit(Put());
         _host.PassTicking(TimeSpan.FromSeconds(9.5));
@@ -188,7 +188,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_write_that_was_sent_once_into_an_ended_session_goes_into_the_next()
+    public void A_write_sent_once_in_an_ended_session_is_resent_in_a_new_session()
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -205,7 +205,7 @@ public sealed class RetryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_write_that_another_silo_refuses_to_have_checked_may_have_been_done_only_if_it_was_sent_before(bool isRepeated)
+    public void A_write_rejected_with_ReleaseNotChecked_has_an_unknown_outcome_only_if_it_was_sent_before(bool isRepeated)
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -225,7 +225,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_write_that_was_sent_twice_into_an_ended_session_is_unknown()
+    public void A_write_sent_twice_in_an_ended_session_has_an_unknown_outcome()
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -237,7 +237,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_read_is_repeated_and_ends_as_a_time_out()
+    public void A_read_is_retried_until_it_times_out()
     {
         object caller = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
         _host.Connect();
@@ -252,12 +252,12 @@ public sealed class RetryTests
         _host.Disconnect();
         _host.PassTicking(TimeSpan.FromSeconds(10));
         Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
-        // With nothing open and no session there is no reason to connect again.
+        // With no pending request and no session, the client has no reason to reconnect.
         Assert.Equal(TimeSpan.MaxValue, Idle());
     }
 
     [Fact]
-    public void A_time_out_says_what_was_refused_though_other_requests_were_answered_meanwhile()
+    public void A_timeout_reports_the_last_rejection_even_if_other_requests_succeeded_meanwhile()
     {
         object caller = _host.Submit(Read("k"));
         _host.Connect();
@@ -278,7 +278,7 @@ public sealed class RetryTests
         Assert.Contains("StorageUnavailable", timedOut.Message, StringComparison.Ordinal);
         Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Refusal);
 
-        // Of a request that is made later it says nothing.
+        // The rejection is not attributed to a later request.
         caller = _host.Submit(Read("k"));
         _host.Disconnect("gone");
         _host.PassTicking(TimeSpan.FromSeconds(11));
@@ -288,7 +288,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_read_whose_caller_left_is_abandoned()
+    public void A_canceled_read_is_abandoned_at_the_server()
     {
         QueryOperation read = new(new Query { GetConfig = new GetConfig { Key = "k" } });
         object caller = _host.Submit(read);
@@ -302,7 +302,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Endpoints_are_tried_in_turn_at_once_and_with_growing_pauses_after_the_first_round()
+    public void Endpoints_are_tried_in_turn_without_delay_and_with_backoff_after_the_first_round()
     {
         MachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
@@ -319,7 +319,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_leader_hint_is_followed_and_the_request_repeated_there()
+    public void A_leader_hint_is_followed_and_the_request_is_resent_to_the_leader()
     {
         _host.AcquireNow();
         _host.Submit(Put());
@@ -338,7 +338,7 @@ public sealed class RetryTests
     [InlineData("http://one", "ftp://leader")]
     [InlineData("http://one", "http://one/")]
     [InlineData("http://one", "no address at all")]
-    public void A_hint_that_leads_nowhere_better_is_not_followed(string endpoint, string hint)
+    public void An_insecure_invalid_or_redundant_leader_hint_is_not_followed(string endpoint, string hint)
     {
         MachineHost host = new(1024, endpoint);
         host.Submit(Put());
@@ -348,7 +348,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_silo_that_keeps_refusing_is_left_for_another()
+    public void The_client_switches_servers_after_repeated_rejections()
     {
         MachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
@@ -362,7 +362,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_link_from_which_nothing_comes_though_something_is_due_is_given_up()
+    public void A_connection_that_stays_silent_while_a_response_is_due_is_closed()
     {
         _host.AcquireNow();
         _host.Submit(Put());
@@ -374,7 +374,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_link_over_which_a_large_answer_comes_slowly_is_kept()
+    public void A_connection_that_slowly_delivers_a_large_response_stays_open()
     {
         _host.AcquireNow();
         _host.Submit(Put());
@@ -390,7 +390,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_silo_that_answers_others_but_leaves_a_release_unanswered_is_given_up()
+    public void The_client_reconnects_if_a_release_gets_no_response_while_other_frames_arrive()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Submit(new ReleaseOperation(holding));
@@ -408,7 +408,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_silo_that_never_says_welcome_is_given_up()
+    public void The_client_reconnects_if_the_server_never_sends_a_welcome()
     {
         _host.Submit(Put());
         _host.Machine.Connected(_host.Link, _host.Now);
@@ -417,7 +417,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_silo_has_longer_to_be_connected_when_all_have_been_tried_in_vain()
+    public void The_connect_timeout_grows_after_all_endpoints_have_failed()
     {
         MachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
@@ -434,7 +434,7 @@ public sealed class RetryTests
     [Theory]
     [InlineData(4)]
     [InlineData(60)]
-    public void The_clients_own_stillness_is_not_taken_for_the_silos(int seconds)
+    public void A_pause_of_the_client_is_not_mistaken_for_an_unresponsive_server(int seconds)
     {
         _host.Submit(new QueryOperation(new Query()));
         _host.Connect();
@@ -450,7 +450,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_wait_may_be_silent_as_long_as_keep_alives_are_answered()
+    public void A_wait_needs_no_response_as_long_as_keep_alives_succeed()
     {
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
         KeepAliveThrough(TimeSpan.FromMinutes(10));
@@ -459,7 +459,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_goodbye_sends_the_client_elsewhere_with_all_that_is_open()
+    public void A_goodbye_moves_the_client_and_its_pending_requests_to_the_next_server()
     {
         MachineHost host = new(1024, "http://one", "http://two");
         var (_, _, frame) = host.StartAcquire(Timeout.InfiniteTimeSpan);
@@ -471,7 +471,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Another_protocol_version_is_named_in_the_time_out()
+    public void A_protocol_version_mismatch_is_named_in_the_timeout_message()
     {
         object caller = _host.Submit(Put());
         _host.PassTicking(TimeSpan.FromSeconds(9.5));
@@ -483,7 +483,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_frame_that_the_silo_could_not_understand_ends_its_request()
+    public void A_failure_frame_fails_the_request_that_it_refers_to()
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -498,7 +498,7 @@ public sealed class RetryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void What_a_silo_takes_for_too_large_without_saying_which_it_was_is_not_sent_again(bool isRepeated)
+    public void An_oversized_request_is_not_resent_after_an_uncorrelated_RequestTooLarge_failure(bool isRepeated)
     {
         _host.AcquireNow();
         PutConfig large = new() { Key = "k", Value = ByteString.CopyFrom(new byte[Limits.RequestBytesMax]) };
@@ -528,7 +528,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void More_open_requests_than_allowed_are_refused_by_name_but_releases_never()
+    public void Requests_over_the_limit_fail_with_TooManyOpenRequests_but_releases_are_always_sent()
     {
         MachineHost host = new(2);
         var (holding, _) = host.AcquireNow();
@@ -542,7 +542,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Waits_for_locks_leave_room_for_everything_else_and_those_in_the_clients_own_line_take_none()
+    public void Lock_waits_leave_room_for_other_requests_and_local_waiters_do_not_count_toward_the_limit()
     {
         MachineHost host = new(openRequestsMax: 2);
         var (holding, _) = host.AcquireNow("jammed");
@@ -556,7 +556,7 @@ public sealed class RetryTests
         host.Answer(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
         Assert.IsType<Completion.Answered>(host.Completed[put]);
 
-        // Whoever has waited in line is not sent away at its end.
+        // A caller that reaches the head of the local queue is not rejected because of the limit.
         host.Submit(new ReleaseOperation(holding));
         host.Answer(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
@@ -564,7 +564,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void One_jammed_semaphore_leaves_room_for_other_acquires_and_a_try_for_it_is_still_the_clusters_to_answer()
+    public void A_contended_semaphore_leaves_room_for_other_acquires_and_a_try_still_goes_to_the_cluster()
     {
         MachineHost host = new(openRequestsMax: 4);
         host.AcquireNow();
@@ -582,7 +582,7 @@ public sealed class RetryTests
         host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
         Assert.IsType<Completion.NotAcquired>(host.Completed[tried]);
 
-        // Each grant lets the next in line go to the cluster.
+        // Each grant lets the next local waiter send its request to the cluster.
         host.Answer(sent[0], Outcome.Granted, 51);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
         host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
@@ -593,7 +593,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_client_that_stops_leaves_what_is_still_worked_under_to_expire_and_gives_the_rest_back()
+    public void Shutdown_leaves_locks_that_are_still_in_use_to_expire_and_releases_the_rest()
     {
         var (led, _) = _host.AcquireNow("led");
         led.IsLeftToExpire = true;
@@ -609,7 +609,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_shutdown_tells_holders_first_and_the_cluster_after_and_stops_when_it_has_answered()
+    public void Shutdown_notifies_holders_first_then_ends_the_session_and_stops_after_the_response()
     {
         _host.AcquireNow();
         object open = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
@@ -624,11 +624,14 @@ public sealed class RetryTests
         Assert.Equal(TimeSpan.MaxValue, _host.Machine.NextTick());
     }
 
-    /// <summary>The end of the session alone would leave it kept from everybody, and the job undone.</summary>
+    /// <summary>
+    /// If the client only ended the session, the lock would stay blocked for its minimum hold time although the job
+    /// never ran.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_shutdown_takes_back_what_was_to_be_held_at_least_for_a_time_before_it_ends_the_session(bool isCancelled)
+    public void Shutdown_cancels_a_pending_AtLeast_acquire_before_it_ends_the_session(bool isCancelled)
     {
         _host.AcquireNow();
         AcquireOperation job = AtLeast("job");
@@ -654,7 +657,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_grant_that_nobody_has_received_before_its_session_was_lost_is_taken_back_before_it_is_asked_for_anew()
+    public void An_undelivered_grant_of_a_lost_session_is_canceled_before_the_lock_is_requested_again()
     {
         _host.AcquireNow();
         object caller = _host.Submit(AtLeast("job"));
@@ -676,7 +679,7 @@ public sealed class RetryTests
         new(new AcquireRequest { Names = [name], AtLeast = TimeSpan.FromMinutes(10) }, TimeSpan.FromMinutes(1));
 
     [Fact]
-    public void A_shutdown_does_not_wait_long_for_a_cluster_that_is_away()
+    public void Shutdown_waits_only_briefly_for_an_unavailable_cluster()
     {
         _host.AcquireNow();
         _host.Disconnect();
@@ -686,9 +689,9 @@ public sealed class RetryTests
         Assert.True(_host.IsStopped);
     }
 
-    /// <summary>Each tick that it asks for without need is a turn of a busy core.</summary>
+    /// <summary>Every unnecessary tick request would make the client loop spin.</summary>
     [Fact]
-    public void A_client_that_stops_without_a_quorum_waits_between_its_tries()
+    public void Shutdown_without_a_quorum_waits_between_retries()
     {
         _host.AcquireNow();
         _host.Shutdown();
@@ -709,7 +712,7 @@ public sealed class RetryTests
         return _host.Machine.NextTick();
     }
 
-    /// <summary>Lets time pass with a silo that answers keep-alives and nothing else.</summary>
+    /// <summary>Advances time with a server that confirms keep-alives but completes no other request.</summary>
     private void KeepAliveThrough(TimeSpan time)
     {
         TimeSpan end = _host.Now.Monotonic + time;

@@ -3,14 +3,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Rule 13 and the life of a session.</summary>
+/// <summary>Tests rule 13 and the session lifecycle.</summary>
 public sealed class SessionDeadlineTests
 {
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_session_lives_until_its_ttl_less_the_margin_after_the_create_was_sent()
+    public void A_session_lives_for_its_TTL_minus_the_margin_from_when_the_create_was_sent()
     {
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5));
         _host.Answer(frame, Outcome.Granted, 42);
@@ -22,7 +22,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_deadline_counts_from_the_first_sending_of_a_create_that_was_repeated()
+    public void The_deadline_of_a_retried_create_counts_from_the_first_attempt()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
@@ -42,7 +42,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_create_that_stays_unanswered_for_half_a_life_is_asked_for_anew_with_another_nonce()
+    public void A_create_that_has_not_succeeded_after_half_the_TTL_is_restarted_with_a_new_nonce()
     {
         _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
@@ -59,7 +59,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void Keep_alives_go_out_at_a_third_of_the_life_and_sooner_again_while_unanswered()
+    public void Keep_alives_are_sent_after_a_third_of_the_TTL_and_more_often_while_unconfirmed()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3 - Instant);
@@ -72,7 +72,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_new_deadline_counts_from_the_sending_of_the_keep_alive_that_was_answered()
+    public void The_new_deadline_counts_from_the_send_time_of_the_confirmed_keep_alive()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -90,7 +90,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_late_answer_to_an_older_keep_alive_takes_nothing_back()
+    public void A_late_response_to_an_older_keep_alive_does_not_shorten_the_deadline()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -107,7 +107,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_keep_alive_answered_on_an_earlier_link_extends_nothing()
+    public void A_keep_alive_response_from_a_previous_connection_does_not_extend_the_deadline()
     {
         _host.AcquireNow();
         TimeSpan created = _host.Now.Monotonic;
@@ -125,7 +125,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_session_that_was_given_up_is_ended_on_the_cluster_as_soon_as_it_is_reached_again()
+    public void A_lost_session_is_ended_on_the_cluster_as_soon_as_the_client_reconnects()
     {
         _host.AcquireNow();
         _host.Disconnect();
@@ -137,7 +137,7 @@ public sealed class SessionDeadlineTests
 
         _host.Disconnect();
         _host.PassTicking(TimeSpan.FromHours(1));
-        // Until it tries again: between two tries there is nothing to accept.
+        // Wait for the next connection attempt. Between attempts there is no connection to accept.
         int tries = _host.Connects.Count;
         while (_host.Connects.Count == tries)
             _host.PassTicking(TimeSpan.FromMilliseconds(10));
@@ -149,7 +149,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_session_whose_loss_is_to_keep_everybody_out_for_a_while_is_left_to_expire()
+    public void A_lost_session_that_holds_a_lock_with_a_lock_delay_is_left_to_expire()
     {
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(5) }, TimeSpan.Zero));
         _host.Connect();
@@ -161,7 +161,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_wall_clock_that_jumps_back_extends_nothing()
+    public void A_backward_wall_clock_jump_does_not_extend_the_deadline()
     {
         _host.AcquireNow();
         _host.Pass(Instant, TimeSpan.FromHours(-1));
@@ -173,7 +173,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void After_a_sleep_that_stopped_the_monotonic_clock_a_grant_is_not_handed_out()
+    public void A_grant_is_not_returned_after_a_system_sleep_that_stopped_the_monotonic_clock()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         ClientInstant woken = _host.Now with { Wall = _host.Now.Wall + TimeSpan.FromHours(1) };
@@ -192,7 +192,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_host_is_asked_to_look_at_the_wall_clock_well_before_the_deadline()
+    public void The_machine_requests_a_tick_to_check_the_wall_clock_well_before_the_deadline()
     {
         _host.AcquireNow();
         Assert.True(_host.Machine.NextTick() - _host.Now.Monotonic <= TimeSpan.FromMilliseconds(500));
@@ -201,7 +201,7 @@ public sealed class SessionDeadlineTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_session_that_the_cluster_has_ended_is_lost_at_once(bool isPushed)
+    public void A_session_that_the_cluster_has_ended_is_lost_immediately(bool isPushed)
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -214,7 +214,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_lost_session_is_followed_by_another_at_the_next_acquire_and_never_revived()
+    public void A_lost_session_is_replaced_at_the_next_acquire_and_never_revived()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -229,7 +229,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void Holders_hear_of_a_loss_before_anything_that_follows_from_it()
+    public void Holders_are_notified_of_a_session_loss_before_pending_requests_complete()
     {
         var (holding, _) = _host.AcquireNow();
         object write = _host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "k" } }));
@@ -243,7 +243,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_shorter_ttl_than_asked_for_is_taken_from_the_answer()
+    public void The_client_uses_the_TTL_in_the_response_if_it_is_shorter_than_requested()
     {
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         _host.Connect();

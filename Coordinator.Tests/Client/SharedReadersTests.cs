@@ -4,7 +4,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>The readers of one client share their session's holding. Neither other clients nor the readers themselves may suffer from that.</summary>
+/// <summary>
+/// Tests readers of one client that share their session's lock. The sharing must not harm the readers or other clients.
+/// </summary>
 public sealed class SharedReadersTests
 {
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(6);
@@ -15,7 +17,7 @@ public sealed class SharedReadersTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.HoldTimesApart)]
-    public void A_reader_who_overtakes_the_release_of_another_is_lost_before_anybody_else_writes(int level)
+    public void A_reader_that_overtakes_the_release_of_another_reader_is_lost_before_a_writer_is_granted(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost client = cluster.Add();
@@ -38,7 +40,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_reader_without_a_maximum_outlasts_one_who_has_one()
+    public void A_reader_without_MaxHold_outlasts_a_reader_with_MaxHold()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
@@ -55,7 +57,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_reader_who_has_waited_long_is_lost_by_his_own_maximum_however_long_others_read()
+    public void A_reader_that_waited_long_expires_at_its_own_MaxHold_while_other_readers_continue()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
@@ -73,14 +75,14 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_reader_who_is_answered_late_does_not_read_when_his_time_and_all_others_are_over()
+    public void A_reader_whose_response_arrives_after_its_MaxHold_and_the_last_release_is_lost()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
         Holding first = Take(cluster, client, Read);
         cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null;
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
-        // He has entered, and the answer is lost.
+        // The cluster applies the reentry, but the response is lost.
         cluster.Group.Apply(Assert.Single(cluster.HeldBack).Frame.Command);
         cluster.Pass(Short * 2);
         cluster.Submit(client, new ReleaseOperation(first));
@@ -94,7 +96,7 @@ public sealed class SharedReadersTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.HoldTimesApart)]
-    public void Readers_who_overlap_let_a_writer_of_another_client_go_first(int level)
+    public void Overlapping_readers_do_not_starve_a_writer_of_another_client(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost client = cluster.Add();
@@ -119,7 +121,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void Readers_who_stand_back_for_a_writer_go_on_when_he_leaves_without_the_lock()
+    public void Readers_that_yield_to_a_writer_proceed_when_the_writer_cancels()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
@@ -130,7 +132,7 @@ public sealed class SharedReadersTests
         object waiting = cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan));
         object tried = cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
         Assert.IsType<Completion.NotAcquired>(client.Completed[tried]);
-        // Whoever enters again may be what all wait for.
+        // A reentrant reader does not yield, because all other callers may be waiting for it.
         Take(cluster, client, Read with { IsReentrant = true });
         cluster.Pass(TimeSpan.FromSeconds(5));
         Assert.False(client.Completed.ContainsKey(waiting));
@@ -144,7 +146,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void No_reader_enters_what_a_writer_of_his_client_holds_when_an_earlier_cancel_is_answered_late()
+    public void A_late_response_to_an_earlier_cancel_does_not_admit_a_reader_to_a_local_write_lock()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();

@@ -8,7 +8,7 @@ public sealed class SignsOfLifeTests
     private readonly SignsOfLife _life = new(Interval, Interval, TimeSpan.Zero);
 
     [Fact]
-    public void A_silo_that_owes_an_answer_is_given_up_little_more_than_a_second_after_it_fell_silent()
+    public void A_server_that_owes_a_response_is_declared_dead_after_just_over_a_second_of_silence()
     {
         _life.Sent(Ms(1000));
         Assert.Equal((LifeSign.None, Ms(250)), _life.Look(Ms(1000)));
@@ -18,7 +18,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void Who_waits_for_a_lock_is_asked_once_and_then_left_alone()
+    public void During_a_lock_wait_the_server_is_pinged_once_and_then_only_at_the_normal_interval()
     {
         _life.Sent(Ms(0));
         Assert.Equal(LifeSign.Ask, _life.Look(Ms(250)).Sign);
@@ -27,7 +27,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void More_that_is_sent_into_the_silence_does_not_prolong_it()
+    public void Sending_more_data_does_not_postpone_the_detection_of_a_dead_server()
     {
         _life.Sent(Ms(0));
         _life.Sent(Ms(200));
@@ -37,7 +37,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void One_that_takes_slowly_what_it_is_sent_lives_and_answers_behind_that()
+    public void A_server_that_reads_slowly_counts_as_alive_and_gets_more_time_to_respond()
     {
         _life.Sent(Ms(0));
         _life.Took(Ms(200));
@@ -48,7 +48,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void One_that_owes_nothing_has_its_time()
+    public void A_server_that_owes_no_response_gets_the_full_interval_and_timeout()
     {
         Assert.Equal((LifeSign.None, Interval), _life.Look(Ms(0)));
         Assert.Equal((LifeSign.Ask, Interval), _life.Look(Ms(5000)));
@@ -57,17 +57,17 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void Who_stood_still_itself_reads_first()
+    public void A_client_that_was_paused_reads_pending_data_before_it_declares_the_server_dead()
     {
         _life.Sent(Ms(0));
         Assert.Equal((LifeSign.Ask, Ms(1000)), _life.Look(Ms(250)));
-        // Stopped for a minute: the answer may have come long ago.
+        // The client was paused for a minute, so the response may have arrived long ago.
         Assert.Equal((LifeSign.None, Ms(1000)), _life.Look(Ms(60_000)));
         Assert.Equal(LifeSign.Dead, _life.Look(Ms(61_000)).Sign);
     }
 
     [Fact]
-    public void Without_a_timeout_it_is_told_now_and_then_and_never_asked()
+    public void Without_a_timeout_the_client_sends_periodic_heartbeats_and_never_pings()
     {
         SignsOfLife life = new(Interval, Timeout.InfiniteTimeSpan, TimeSpan.Zero);
         life.Sent(Ms(0));
@@ -77,7 +77,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void Without_an_interval_nothing_is_done()
+    public void A_zero_interval_disables_liveness_checks()
     {
         SignsOfLife life = new(TimeSpan.Zero, Interval, TimeSpan.Zero);
         life.Sent(Ms(0));

@@ -5,13 +5,13 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A client that is one session for all of its life.</summary>
+/// <summary>Tests a client that uses one session for its whole lifetime.</summary>
 public sealed class SingleSessionTests
 {
     private readonly MachineHost _host = new(isSingleSession: true);
 
     [Fact]
-    public void It_is_opened_without_anything_else_being_asked_for()
+    public void The_session_can_be_opened_without_any_other_request()
     {
         Session session = Open();
         Assert.Equal(7, session.Id);
@@ -19,7 +19,7 @@ public sealed class SingleSessionTests
     }
 
     [Fact]
-    public void Once_lost_no_other_takes_its_place()
+    public void A_lost_session_is_not_replaced()
     {
         Open();
         object waiting = _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
@@ -34,7 +34,7 @@ public sealed class SingleSessionTests
     }
 
     [Fact]
-    public void It_refuses_more_locks_than_a_session_may_hold()
+    public void Locks_beyond_the_session_limit_are_rejected()
     {
         Open();
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
@@ -43,7 +43,7 @@ public sealed class SingleSessionTests
     }
 
     [Fact]
-    public void A_long_wait_holds_up_nothing_and_is_granted_as_ever()
+    public void A_long_wait_does_not_block_later_requests_and_is_granted_normally()
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
         _host.Answer(acquire, Outcome.Granted, 42);
@@ -54,7 +54,7 @@ public sealed class SingleSessionTests
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
     [InlineData(Outcome.None)]
-    public void What_has_become_of_such_a_wait_when_its_connection_is_lost_is_found_out_by_a_cancel(Outcome outcome)
+    public void After_a_reconnect_a_cancel_determines_the_outcome_of_a_detached_wait(Outcome outcome)
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
         _host.Disconnect();
@@ -79,7 +79,7 @@ public sealed class SingleSessionTests
     }
 
     [Fact]
-    public void Such_a_wait_whose_caller_leaves_is_cancelled()
+    public void Canceling_a_detached_wait_withdraws_it_at_the_server()
     {
         AcquireOperation operation = new("a", Timeout.InfiniteTimeSpan);
         (object waiting, _) = WaitBehindMany(operation);
@@ -95,7 +95,7 @@ public sealed class SingleSessionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_session_whose_candidate_stands_by_for_long_can_be_used_as_ever(bool isCutOff)
+    public async Task A_session_with_a_long_waiting_campaign_stays_usable(bool isCutOff)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -129,7 +129,7 @@ public sealed class SingleSessionTests
         return Assert.IsType<Completion.Opened>(_host.Completed[caller]).Session;
     }
 
-    /// <summary>More requests are made behind the wait than the cluster keeps results of.</summary>
+    /// <summary>Starts a wait and then makes more requests than the cluster stores results for.</summary>
     private (object Caller, ClientFrame Frame) WaitBehindMany(AcquireOperation? operation = null)
     {
         Open();

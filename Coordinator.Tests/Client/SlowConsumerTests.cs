@@ -3,11 +3,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Consumers that fall behind cost a bounded memory here, nothing at the silo, and lose nothing.</summary>
+/// <summary>
+/// Tests that a slow watch consumer uses bounded client memory and no server resources, and misses no change.
+/// </summary>
 public sealed class SlowConsumerTests
 {
     [Fact]
-    public void Too_many_revisions_that_wait_put_the_watch_off_until_they_are_taken()
+    public void Too_many_buffered_revisions_suspend_the_watch_until_they_are_consumed()
     {
         StreamHost watch = new(from: 1);
         watch.Receive(StreamHost.Page(4098, [.. Enumerable.Range(1, 4097).Select(i => StreamHost.Put(i))]));
@@ -27,7 +29,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void Too_many_bytes_that_wait_put_the_watch_off_and_the_half_revision_after_them_comes_whole_later()
+    public void Too_many_buffered_bytes_suspend_the_watch_and_a_partial_revision_is_later_delivered_whole()
     {
         StreamHost watch = new(from: 1);
         const int Megabyte = 1024 * 1024;
@@ -48,7 +50,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void A_watch_that_was_put_off_is_not_asked_for_on_a_new_connection()
+    public void A_suspended_watch_is_not_resent_on_a_new_connection()
     {
         StreamHost watch = PutOff();
         watch.Host.Submit(new SessionStream(7));
@@ -64,7 +66,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void What_was_compacted_while_a_watch_was_put_off_ends_it_by_that_name()
+    public void A_watch_whose_position_was_compacted_while_it_was_suspended_ends_with_Compacted()
     {
         StreamHost watch = PutOff();
         watch.Take(4097, watch.Items.Sum(item => item.Bytes));
@@ -76,7 +78,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void A_watch_that_is_cancelled_while_put_off_stays_away()
+    public void A_watch_canceled_while_suspended_is_not_resumed()
     {
         StreamHost watch = PutOff();
 
@@ -88,7 +90,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void A_watch_that_was_put_off_ends_with_the_client()
+    public void A_suspended_watch_ends_when_the_client_shuts_down()
     {
         StreamHost watch = PutOff();
 
@@ -99,7 +101,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void What_is_taken_after_the_clients_end_brings_no_watch_back()
+    public void Consuming_items_after_shutdown_does_not_resume_the_watch()
     {
         StreamHost watch = PutOff();
         watch.Host.AcquireNow();

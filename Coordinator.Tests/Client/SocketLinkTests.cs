@@ -6,11 +6,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>What a connection's end leaves to the next one.</summary>
+/// <summary>Tests how the failure of a connection affects the next connection attempt.</summary>
 public sealed class SocketLinkTests
 {
     [Fact]
-    public void An_address_that_takes_nothing_any_more_is_not_where_the_next_connection_begins()
+    public void The_next_connection_does_not_prefer_an_address_to_which_a_write_failed()
     {
         CoordinatorClientOptions options = new()
         {

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Client;
 public sealed class SocketStreamTests
 {
     [Fact]
-    public async Task What_is_written_arrives_once_though_the_other_end_reads_in_fits_and_starts()
+    public async Task Written_data_arrives_exactly_once_even_if_the_receiver_stalls_intermittently()
     {
         byte[] sent = new byte[4 * 1024 * 1024];
         new Random(1).NextBytes(sent);
@@ -42,9 +42,9 @@ public sealed class SocketStreamTests
     }
 
     [Fact]
-    public async Task Neither_end_holds_much_back_that_a_keep_alive_would_wait_behind()
+    public async Task Both_ends_limit_unsent_data_so_that_keep_alives_are_not_delayed()
     {
-        // Elsewhere the system decides.
+        // On other platforms, the operating system decides the limit.
         if (!OperatingSystem.IsLinux())
             return;
         using Socket listener = ListeningSocket.Bind(new IPEndPoint(IPAddress.Loopback, 0));

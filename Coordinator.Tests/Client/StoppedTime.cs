@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Client;
 
-/// <summary>Clocks that stand still until a test lets time pass; timers never fire.</summary>
+/// <summary>A time provider whose clocks advance only when the test advances them. Its timers never fire.</summary>
 internal sealed class StoppedTime : TimeProvider
 {
     private long _ticks = TimeSpan.FromDays(20_000).Ticks;

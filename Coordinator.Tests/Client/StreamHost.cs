@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A machine with one watch of "app/", and what its consumer has been given.</summary>
+/// <summary>
+/// Hosts a client state machine with one watch of "app/", and records the items delivered to its consumer.
+/// </summary>
 internal sealed class StreamHost
 {
     private readonly object _caller;
@@ -23,7 +25,7 @@ internal sealed class StreamHost
 
     public ConfigStream Stream { get; }
 
-    /// <summary>The last watch that was sent.</summary>
+    /// <summary>The most recently sent watch request.</summary>
     public ClientFrame Asked { get; private set; }
 
     public long AskedFrom => Asked.Watch.Config.FromRevision;
@@ -60,7 +62,7 @@ internal sealed class StreamHost
 
     public void Refuse(ErrorCode error) => Receive(new WatchPage { Error = error, CompactedRevision = 9 });
 
-    /// <summary>The connection is lost, and the next one stands.</summary>
+    /// <summary>Breaks the connection, opens the next one and returns the resent watch request.</summary>
     public ClientFrame Reconnect()
     {
         Host.Disconnect();

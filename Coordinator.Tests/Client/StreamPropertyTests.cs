@@ -7,16 +7,19 @@ public sealed class StreamPropertyTests
 {
     private const int Revisions = 200;
 
-    /// <summary>Pages split anywhere, connections lost at any point, refusals, a consumer of any pace.</summary>
+    /// <summary>
+    /// Covers arbitrary page splits, connection losses at any point, rejections and consumers of any speed.
+    /// </summary>
     [Fact]
-    public void Each_revision_is_delivered_whole_once_and_in_order_whatever_becomes_of_its_pages()
+    public void Every_revision_is_delivered_whole_once_and_in_order_regardless_of_paging_and_faults()
     {
         int putOff = 0;
         TestSeeds.Run(1, 100, seed => putOff += Run(new Random(seed), seed));
-        Assert.True(putOff > 100 || !TestSeeds.AreAll, $"Only {putOff} times was a consumer too slow.");
+        Assert.True(putOff > 100 || !TestSeeds.AreAll, $"The watch was suspended for a slow consumer only {putOff} times.");
     }
 
-    /// <returns>How often the watch was put off.</returns>
+    /// <summary>Runs one seed.</summary>
+    /// <returns>The number of times that the watch was suspended.</returns>
     private static int Run(Random random, int seed)
     {
         ConfigEvent[] log = [.. History(random)];
@@ -43,7 +46,7 @@ public sealed class StreamPropertyTests
             {
                 (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
                 at = Position(log, watch.Reconnect());
-                // What was on its way over the old connection.
+                // Deliver a page that was in flight on the old connection.
                 watch.Receive(link, id, StreamHost.Page(Revisions + 1, StreamHost.Put(Revisions)));
             }
             else if (random.Next(40) == 0)
@@ -73,17 +76,18 @@ public sealed class StreamPropertyTests
         }
     }
 
-    /// <returns>Where the silo goes on.</returns>
+    /// <summary>Sends a page of random length.</summary>
+    /// <returns>The position in the log at which the next page starts.</returns>
     private static int SendPage(Random random, StreamHost watch, ConfigEvent[] log, int at)
     {
         int end = Math.Min(log.Length, at + random.Next(6));
         bool continues = end > at && end < log.Length
             && log[end].Entry.ModifyRevision == log[end - 1].Entry.ModifyRevision;
         long last = end == 0 ? 0 : log[end - 1].Entry.ModifyRevision;
-        // An empty page within a revision says no more than the one before it.
+        // An empty page within a revision adds no information, so skip it.
         if (end == at)
             return at;
-        // A silo may repeat whole revisions that it has sent before.
+        // A server can repeat whole revisions that it has already sent.
         int begin = random.Next(4) == 0 && !IsWithin(log, at) ? Start(log, Math.Max(0, at - 3)) : at;
         WatchPage page = StreamHost.Page(continues ? last : last + 1, log[begin..end]);
         page.Continues = continues;

@@ -3,11 +3,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Watches: where they are taken up again, and what a consumer is told.</summary>
+/// <summary>Tests where a watch resumes and what its consumer receives.</summary>
 public sealed class StreamTests
 {
     [Fact]
-    public void A_watch_is_sent_once_and_delivers_each_revision_as_one()
+    public void A_watch_is_sent_once_and_delivers_each_revision_as_one_item()
     {
         StreamHost watch = new();
 
@@ -22,7 +22,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void After_a_lost_connection_it_is_taken_up_again_from_the_position_reached_with_the_index_seen()
+    public void After_a_reconnect_a_watch_resumes_from_its_position_and_sends_the_seen_index()
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(8, StreamHost.Put(5)));
@@ -38,7 +38,7 @@ public sealed class StreamTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void In_another_cluster_a_watch_has_no_position_and_nothing_was_seen(bool isPaused)
+    public void Connecting_to_a_different_cluster_ends_the_watch_and_resets_the_seen_index(bool isPaused)
     {
         StreamHost watch = new();
         watch.Host.Disconnect();
@@ -65,7 +65,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_watch_from_now_on_keeps_the_beginning_that_the_cluster_gave_it()
+    public void A_watch_from_now_resumes_from_the_start_revision_that_the_cluster_assigned()
     {
         StreamHost watch = new(from: 0);
         Assert.Equal(0, watch.AskedFrom);
@@ -76,7 +76,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_revision_received_by_half_is_dropped_with_its_connection_and_asked_for_again()
+    public void A_partially_received_revision_is_discarded_on_disconnect_and_requested_again()
     {
         StreamHost watch = new();
         watch.Receive(Half(6, StreamHost.Put(5), StreamHost.Put(6)));
@@ -91,7 +91,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_mark_on_a_page_that_ends_within_a_revision_does_not_skip_the_rest_of_it()
+    public void A_progress_mark_on_a_page_that_ends_mid_revision_does_not_skip_the_rest_of_the_revision()
     {
         StreamHost watch = new();
         watch.Receive(Half(7, StreamHost.Put(6)));
@@ -100,7 +100,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void What_overlaps_with_what_was_delivered_is_not_delivered_again()
+    public void Revisions_that_were_already_delivered_are_not_delivered_again()
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(7, StreamHost.Put(5), StreamHost.Put(6)));
@@ -111,7 +111,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void Pages_of_an_earlier_connection_or_sending_count_for_nothing()
+    public void Pages_from_a_previous_connection_or_request_are_ignored()
     {
         StreamHost watch = new();
         (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
@@ -125,7 +125,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_goodbye_moves_the_watch_to_the_next_silo()
+    public void A_goodbye_moves_the_watch_to_the_next_server()
     {
         StreamHost watch = new(endpoints: ["http://one", "http://two"]);
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
@@ -146,7 +146,7 @@ public sealed class StreamTests
     [InlineData(ErrorCode.Quarantined)]
     [InlineData(ErrorCode.ReplicaBehind)]
     [InlineData(ErrorCode.QuotaExceeded)]
-    public void What_passes_is_waited_for_and_asked_again_from_the_position_reached(ErrorCode error)
+    public void After_a_transient_error_the_watch_waits_and_resumes_from_its_position(ErrorCode error)
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
@@ -170,7 +170,7 @@ public sealed class StreamTests
     [InlineData(ErrorCode.TooManyWatches)]
     [InlineData(ErrorCode.QuotaExceeded)]
     [InlineData(ErrorCode.Internal)]
-    public void What_does_not_pass_ends_the_watch_with_its_name(ErrorCode error)
+    public void A_permanent_error_ends_the_watch_with_its_error_code(ErrorCode error)
     {
         StreamHost watch = new();
 
@@ -182,7 +182,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_quota_that_stays_used_up_ends_a_watch_that_was_taken_up_again()
+    public void A_resumed_watch_ends_if_its_quota_stays_exceeded()
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
@@ -200,7 +200,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_silo_that_does_not_know_watches_ends_one()
+    public void A_watch_ends_if_the_server_does_not_support_watches()
     {
         StreamHost watch = new();
 
@@ -214,7 +214,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_watch_waits_for_a_cluster_that_is_away_for_as_long_as_it_takes()
+    public void A_watch_waits_indefinitely_for_an_unavailable_cluster()
     {
         StreamHost watch = new();
         watch.Host.Disconnect();
@@ -229,7 +229,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_quiet_watch_is_not_taken_for_a_dead_connection()
+    public void An_idle_watch_is_not_mistaken_for_a_dead_connection()
     {
         StreamHost watch = new();
 
@@ -240,7 +240,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_cancelled_watch_is_abandoned_on_the_wire_and_its_pages_are_passed_over()
+    public void A_canceled_watch_is_abandoned_at_the_server_and_its_pages_are_ignored()
     {
         StreamHost watch = new();
 
@@ -254,7 +254,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_watch_that_is_cancelled_while_there_is_no_connection_is_not_asked_for_again()
+    public void A_watch_canceled_while_disconnected_is_not_resent()
     {
         StreamHost watch = new();
         watch.Host.Disconnect();
@@ -269,7 +269,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void Progress_is_told_to_those_who_ask_for_it()
+    public void Progress_is_reported_only_to_consumers_that_request_it()
     {
         StreamHost quiet = new();
         StreamHost told = new(reportProgress: true);
@@ -286,7 +286,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void Several_watches_share_the_connection_and_go_on_together()
+    public void Several_watches_share_a_connection_and_all_resume_after_a_reconnect()
     {
         StreamHost watch = new();
         ElectionStream election = new("leader");
@@ -307,7 +307,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_session_is_observed_anew_on_each_connection_and_older_notices_are_passed_over()
+    public void A_session_watch_restarts_on_each_connection_and_ignores_older_notices()
     {
         MachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionStream(7));

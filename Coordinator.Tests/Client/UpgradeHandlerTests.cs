@@ -11,7 +11,7 @@ public sealed class UpgradeHandlerTests
     [InlineData("http://[::1]:7400/v1/connect", "[::1]:7400")]
     [InlineData("http://silo/v1/connect", "silo")]
     [InlineData("http://silo:7400/v1/connect", "silo:7400")]
-    public async Task The_host_is_named_as_in_the_address(string address, string host)
+    public async Task The_Host_header_matches_the_address(string address, string host)
     {
         using Answered stream = new();
         using UpgradeHandler handler = new(() => stream);
@@ -23,7 +23,7 @@ public sealed class UpgradeHandlerTests
         Assert.Contains($"\r\nHost: {host}\r\n", Encoding.Latin1.GetString(stream.Written.ToArray()), StringComparison.Ordinal);
     }
 
-    /// <summary>Has the answer before the request.</summary>
+    /// <summary>A stream that is preloaded with the HTTP response and records the request.</summary>
     private sealed class Answered() : MemoryStream("HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray())
     {
         public List<byte> Written { get; } = [];

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A <see cref="UserProgram"/> that runs; killed when disposed.</summary>
+/// <summary>A running <see cref="UserProgram"/>. Disposing it kills the process.</summary>
 internal sealed class UserProcess : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -12,7 +12,8 @@ internal sealed class UserProcess : IDisposable
 
     public int Pid => _process.Id;
 
-    /// <param name="address">The silo's; what else the program needs follows it, in lines.</param>
+    /// <summary>Starts a test program in its own process.</summary>
+    /// <param name="address">The server address, followed by any other arguments on separate lines.</param>
     public static UserProcess Start(string program, string address)
     {
         string tests = typeof(UserProcess).Assembly.Location;
@@ -23,15 +24,15 @@ internal sealed class UserProcess : IDisposable
         })!);
     }
 
-    /// <summary>The next line that it writes.</summary>
+    /// <summary>Reads the next line of the process's output.</summary>
     public async Task<string> ReadAsync()
     {
         using CancellationTokenSource patience = new(Patience);
         return await _process.StandardOutput.ReadLineAsync(patience.Token)
-            ?? throw new InvalidOperationException("The program has ended.");
+            ?? throw new InvalidOperationException("The test program exited before it wrote the expected line.");
     }
 
-    /// <summary>The next line that begins so; those before it are left out.</summary>
+    /// <summary>Reads output until a line starts with the given prefix, and returns that line.</summary>
     public async Task<string> ReadAsync(string beginning)
     {
         while (true)
@@ -41,7 +42,7 @@ internal sealed class UserProcess : IDisposable
         }
     }
 
-    /// <summary>From now on each line is told, in order, until the program has ended.</summary>
+    /// <summary>Passes each further output line to the callback, in order, until the process exits.</summary>
     public async Task FollowAsync(Action<string> tell)
     {
         while (await _process.StandardOutput.ReadLineAsync() is { } line)

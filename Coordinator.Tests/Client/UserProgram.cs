@@ -8,8 +8,8 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// What users write, run as a process of its own: a thread pool that is full of blocking work would hold up other tests.
-/// Each program has one word and the silo's address; it writes a line for each step.
+/// Sample applications that run in their own process, because a starved thread pool would stall other tests. The
+/// arguments are the program name and the server address. Each program writes one line per step.
 /// </summary>
 internal static class UserProgram
 {
@@ -43,8 +43,8 @@ internal static class UserProgram
     }
 
     /// <summary>
-    /// Holds "a" while each thread of the pool blocks, until a line is read; says when the lock was lost, and for how many
-    /// milliseconds the program has stood still.
+    /// Holds the lock "a" while every thread pool thread is blocked, until a line is read from standard input. If the
+    /// lock is lost, reports the time of the loss and the longest stall of the process in milliseconds.
     /// </summary>
     private static void Hold(string address)
     {
@@ -70,7 +70,9 @@ internal static class UserProgram
         done.Set();
     }
 
-    /// <summary>More callers than the pool has threads, each of which blocks until it is answered.</summary>
+    /// <summary>
+    /// Runs more callers than the thread pool has threads. Each caller blocks until its requests complete.
+    /// </summary>
     private static void CallFromThePool(string address)
     {
         CoordinatorClient client = ClientOf(address, ttlSeconds: 60);
@@ -91,7 +93,10 @@ internal static class UserProgram
         Say("done");
     }
 
-    /// <summary>Waits under "a" with its LostToken, as whoever calls a database does, and says what came of it.</summary>
+    /// <summary>
+    /// Holds the lock "a" and blocks on its <c>LostToken</c>, as a database call would, and then reports whether the
+    /// token was canceled.
+    /// </summary>
     private static void WaitUnderTheLock(string address)
     {
         CoordinatorClient client = ClientOf(address);
@@ -101,8 +106,11 @@ internal static class UserProgram
         Say(linked.Token.WaitHandle.WaitOne(Patience) ? "stopped" : "went on");
     }
 
-    /// <summary>A silo as Windows runs it, which is stopped by its manager of services when a line is read.</summary>
-    /// <param name="place">Its address and its data folder.</param>
+    /// <summary>
+    /// Runs a server as a Windows service, and stops it as the service manager would when a line is read from standard
+    /// input.
+    /// </summary>
+    /// <param name="place">The listen address and the data directory.</param>
     private static void Serve(string[] place)
     {
         using IHost service = WindowsService.Build(["--listen", place[0], "--data", place[1]]);

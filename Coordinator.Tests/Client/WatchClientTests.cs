@@ -5,13 +5,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Watches and transactions through the public members, over real sockets to a silo that does what a test says.</summary>
+/// <summary>Tests watches and transactions through the public API, over real sockets to a scripted server.</summary>
 public sealed class WatchClientTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task Updates_come_with_what_changed_and_go_on_after_a_broken_connection()
+    public async Task Updates_carry_their_changes_and_resume_after_a_broken_connection()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);
@@ -46,7 +46,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task What_came_before_the_end_is_delivered_before_the_exception()
+    public async Task Updates_received_before_an_error_are_delivered_before_the_exception()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);
@@ -66,7 +66,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task A_consumer_that_breaks_off_or_cancels_abandons_its_watch()
+    public async Task A_consumer_that_stops_enumerating_or_cancels_abandons_its_watch()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);
@@ -90,7 +90,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task A_watch_ends_with_the_client()
+    public async Task A_watch_ends_when_the_client_is_disposed()
     {
         CoordinatorClient client = new("http://127.0.0.1:1");
         await using IAsyncEnumerator<ConfigUpdate> watch = client.Configuration.WatchAsync("k").GetAsyncEnumerator();
@@ -102,7 +102,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task Watches_count_among_the_open_requests()
+    public async Task Watches_count_toward_the_open_request_limit()
     {
         await using CoordinatorClient client = new(
             new CoordinatorClientOptions { Endpoints = ["http://127.0.0.1:1"], OpenRequestsMax = 1 });
@@ -116,7 +116,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task Leases_are_renewed_and_released_however_many_requests_are_open()
+    public async Task Leases_can_be_renewed_and_released_at_the_open_request_limit()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         silo.Intercept = (frame, answers) =>
@@ -138,7 +138,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task A_transaction_whose_answer_was_lost_is_sent_again_and_has_no_results()
+    public async Task A_transaction_whose_response_was_lost_is_resent_and_returns_no_step_results()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         ConcurrentQueue<Command> sent = [];
@@ -175,7 +175,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task What_no_cluster_would_do_is_refused_before_anything_is_sent()
+    public async Task Invalid_watch_and_transaction_arguments_are_rejected_before_anything_is_sent()
     {
         await using CoordinatorClient client = new("http://127.0.0.1:1");
         CoordinatorConfiguration configuration = client.Configuration;

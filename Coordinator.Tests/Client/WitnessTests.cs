@@ -3,13 +3,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>A client remembers how far it has seen, and nothing older is shown to it (rule 23).</summary>
+/// <summary>
+/// Tests that a client remembers the highest log index that it has seen and never returns older state (rule 23).
+/// </summary>
 public sealed class WitnessTests
 {
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void Every_read_carries_the_highest_index_of_any_answer()
+    public void Every_read_carries_the_highest_index_of_any_response()
     {
         _host.AcquireNow();
         Read(out _, seen: 0, answeredAt: 70);
@@ -18,7 +20,7 @@ public sealed class WitnessTests
     }
 
     [Fact]
-    public void An_answer_from_before_what_was_seen_is_not_shown()
+    public void A_response_older_than_the_seen_index_fails_with_RolledBack()
     {
         _host.AcquireNow();
         Read(out _, seen: 0, answeredAt: 70);
@@ -29,7 +31,7 @@ public sealed class WitnessTests
     }
 
     [Fact]
-    public void A_replica_that_is_behind_is_asked_again()
+    public void A_read_rejected_with_ReplicaBehind_stays_pending_for_a_retry()
     {
         _host.AcquireNow();
         Read(out object caller, seen: 0, answeredAt: 70, ErrorCode.ReplicaBehind);

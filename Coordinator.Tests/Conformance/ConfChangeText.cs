@@ -2,7 +2,9 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Membership changes as the case files write them: <c>v1 l2 r3 u4</c>.</summary>
+/// <summary>
+/// Parses and formats membership changes in the notation of the case files, such as <c>v1 l2 r3 u4</c>.
+/// </summary>
 internal static class ConfChangeText
 {
     private const string Letters = "vrul";

@@ -1,8 +1,9 @@
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Where public conformance data lies: beside the project, in <c>../shared/conformance</c>, or where the variable
-/// COORDINATOR_CONFORMANCE says. Not part of the project: tests that need it skip without it.
+/// Locates the public conformance data, either in <c>../shared/conformance</c> or in the folder that
+/// COORDINATOR_CONFORMANCE names. The data is not part of the repository, and tests that need it are skipped if it is
+/// missing.
 /// </summary>
 internal static class ConformanceFolder
 {
@@ -12,11 +13,11 @@ internal static class ConformanceFolder
 
     public static string? SkipReason(string part) => Directory.Exists(Of(part))
         ? null
-        : $"No conformance data in {Of(part)}; set {Variable} to a folder that has {part}.";
+        : $"No conformance data was found in {Of(part)}. Set {Variable} to a folder that contains {part}.";
 
     public static string Of(string part) => System.IO.Path.Combine(Path, part);
 
-    /// <summary>All files of a part, whatever their names, in a fixed order.</summary>
+    /// <summary>Returns the names of all files in one part of the data, in ordinal order.</summary>
     public static TheoryData<string> FilesOf(string part)
     {
         TheoryData<string> files = [];

@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>One command of a case file: its arguments, its input, and what is expected to come out.</summary>
+/// <summary>One command of a case file, with its arguments, input and expected output.</summary>
 internal sealed record Directive(
     int Line,
     string Command,
@@ -8,14 +8,14 @@ internal sealed record Directive(
     string Input,
     string Expected)
 {
-    /// <summary>The arguments that are bare words, as numbers.</summary>
+    /// <summary>Parses the arguments that have no value as numbers.</summary>
     public IEnumerable<long> Numbers() =>
         Arguments.Where(a => a.Values is null).Select(a => long.Parse(a.Key, null));
 
     public Argument? Find(string key) => Arguments.FirstOrDefault(a => a.Key == key && a.Values is not null);
 }
 
-/// <summary><c>key</c>, <c>key=value</c> or <c>key=(value,value)</c>.</summary>
+/// <summary>A directive argument in the form <c>key</c>, <c>key=value</c> or <c>key=(value,value)</c>.</summary>
 internal sealed record Argument(string Key, IReadOnlyList<string>? Values)
 {
     public string Value => Values![0];

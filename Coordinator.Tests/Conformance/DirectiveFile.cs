@@ -3,8 +3,8 @@ using System.Text;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Reads case files: a directive line, optional input, a line <c>----</c>, the expected output up to a blank line. Two
-/// <c>----</c> lines fence output that holds blank lines. <c>#</c> begins a comment.
+/// Reads case files. Each case has a directive line, optional input, a <c>----</c> line and the expected output up to a
+/// blank line. Output that contains blank lines is enclosed in double <c>----</c> lines. <c>#</c> starts a comment.
 /// </summary>
 internal sealed class DirectiveFile
 {
@@ -56,7 +56,7 @@ internal sealed class DirectiveFile
 
         if (_at >= _lines.Length)
         {
-            throw new FormatException($"Line {line}: a directive without {Fence}.");
+            throw new FormatException($"Line {line}: the directive is not followed by {Fence}.");
         }
 
         _at++;

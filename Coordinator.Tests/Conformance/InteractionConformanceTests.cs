@@ -2,7 +2,9 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Protocol transcripts: every line that isn't a log line is behaviour, and must be equal.</summary>
+/// <summary>
+/// Runs the etcd protocol transcripts. Every line except log lines describes behavior and must match.
+/// </summary>
 public sealed class InteractionConformanceTests(ITestOutputHelper output)
 {
     internal const string Part = "etcd-raft/interaction";
@@ -11,11 +13,11 @@ public sealed class InteractionConformanceTests(ITestOutputHelper output)
 
     [ConformanceTheory(Part)]
     [MemberData(nameof(Files))]
-    public void A_transcript_runs_as_published(string file) =>
+    public void A_transcript_produces_the_published_output(string file) =>
         Transcripts.Run(DirectiveFile.Read(Path.Combine(ConformanceFolder.Of(Part), file)), file);
 
     [ConformanceFact(Part)]
-    public void No_case_has_vanished()
+    public void The_conformance_data_has_at_least_the_expected_number_of_cases()
     {
         int transcripts = Directory.GetFiles(ConformanceFolder.Of(Part)).Length;
         int commands = Count(Part);

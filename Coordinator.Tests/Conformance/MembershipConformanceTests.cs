@@ -5,7 +5,9 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Membership changes: the configuration and progress that result, or a refusal.</summary>
+/// <summary>
+/// Runs the etcd membership change cases, and compares the resulting configuration and progress, or the rejection.
+/// </summary>
 public sealed class MembershipConformanceTests
 {
     internal const string Part = "etcd-raft/confchange";
@@ -14,7 +16,7 @@ public sealed class MembershipConformanceTests
 
     [ConformanceTheory(Part)]
     [MemberData(nameof(Files))]
-    public void Every_membership_change_ends_as_published(string file)
+    public void Every_membership_change_has_the_published_result(string file)
     {
         ProgressTracker tracker = new(maxInflightMessages: 10, maxInflightBytes: 0);
         List<string> wrong = [];
@@ -27,7 +29,7 @@ public sealed class MembershipConformanceTests
                 wrong.Add($"{file}:{directive.Line}: expected\n{directive.Expected}got\n{actual}");
             }
 
-            // Restoring what a ConfState says must lead to the same configuration.
+            // Restoring from the ConfState must produce the same configuration.
             ProgressTracker restored = new(10, 0);
             MembershipOutcome again = new MembershipChanger(restored, 1).Restore(tracker.Configuration.ToConfState());
             Assert.Equal(tracker.Configuration, Assert.IsType<MembershipOutcome.Changed>(again).Configuration);

@@ -4,7 +4,8 @@ using Coordinator.Raft.Quorum;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Quorum decisions: majority and joint, commit and vote; the last line of the output is the verdict.
+/// Runs the etcd quorum cases for commit and vote decisions in majority and joint configurations. The last line of the
+/// expected output is the decision.
 /// </summary>
 public sealed class QuorumConformanceTests
 {
@@ -14,12 +15,12 @@ public sealed class QuorumConformanceTests
 
     [ConformanceTheory(Part)]
     [MemberData(nameof(Files))]
-    public void Every_quorum_decision_is_as_published(string file)
+    public void Every_quorum_decision_matches_the_published_result(string file)
     {
         List<string> wrong = [];
         foreach (Directive directive in DirectiveFile.Read(Path.Combine(ConformanceFolder.Of(Part), file)))
         {
-            // An empty quorum's drawing ends without a line break.
+            // The diagram of an empty quorum does not end with a line break.
             string expected = directive.Expected.TrimEnd().Split('\n', '>')[^1].Trim();
             string actual = string.Join(", ", Decide(directive).Distinct());
             if (actual != expected)
@@ -31,7 +32,7 @@ public sealed class QuorumConformanceTests
         Assert.Empty(wrong);
     }
 
-    /// <summary>The decision, and every other way to ask for it, which must agree.</summary>
+    /// <summary>Computes the decision in several equivalent ways. All results must agree.</summary>
     private static IEnumerable<string> Decide(Directive directive)
     {
         PeerId[] incoming = Ids(directive.Find("cfg"));
@@ -77,7 +78,7 @@ public sealed class QuorumConformanceTests
         {
             if (index(low) is > 0 and long behind && behind < committed)
             {
-                // Whoever is behind the verdict may fall further behind without changing it.
+                // A peer that is behind the committed index can fall further behind without changing the result.
                 yield return Text(one.CommittedIndex(id => id == low ? behind - 1 : index(id)));
                 yield return Text(one.CommittedIndex(id => id == low ? 0 : index(id)));
             }
@@ -111,7 +112,7 @@ public sealed class QuorumConformanceTests
         ? []
         : [.. argument.Values!.Select(v => new PeerId(long.Parse(v, null)))];
 
-    /// <summary>Values belong to the ids in order of first mention; an underscore is none.</summary>
+    /// <summary>Assigns the values to the peer ids in order of first mention. An underscore means no value.</summary>
     private static Dictionary<PeerId, string> Given(Argument? values, PeerId[] mentioned)
     {
         PeerId[] ids = [.. mentioned.Distinct()];

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Bytes in quotation marks, escaped as the public transcripts have them: by the rules of Go's %q.</summary>
+/// <summary>Quotes and escapes bytes as the etcd transcripts do, following the rules of Go's %q.</summary>
 internal static class QuotedText
 {
     public static string Of(ReadOnlySpan<byte> bytes)

@@ -10,11 +10,11 @@ public sealed class QuotedTextTests
     [InlineData("say \"x\\y\"", "\"say \\\"x\\\\y\\\"\"")]
     [InlineData("a\n\t\0b\u007f", "\"a\\n\\t\\x00b\\x7f\"")]
     [InlineData("ü\u00a0\ufeff🚲\ue000", "\"ü\\u00a0\\ufeff🚲\\ue000\"")]
-    public void The_data_of_an_entry_is_printed_as_the_public_transcripts_do(string data, string printed) =>
+    public void Entry_data_is_quoted_as_in_the_etcd_transcripts(string data, string printed) =>
         Assert.EndsWith($"EntryNormal {printed}", TranscriptText.Of(
             new Entry { Term = new Term(1), Index = 2, Data = Encoding.UTF8.GetBytes(data) }), StringComparison.Ordinal);
 
     [Fact]
-    public void Bytes_that_are_no_text_are_printed_one_by_one() =>
+    public void Invalid_UTF8_bytes_are_escaped_individually() =>
         Assert.Equal("\"a\\xff\\xe2\\x82b\"", QuotedText.Of([(byte)'a', 0xFF, 0xE2, 0x82, (byte)'b']));
 }

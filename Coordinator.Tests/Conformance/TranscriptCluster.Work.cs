@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Letting work and messages go.</summary>
+/// <summary>The commands that process pending storage work and deliver messages.</summary>
 internal sealed partial class TranscriptCluster
 {
     private void ProcessReady(TranscriptNode node)

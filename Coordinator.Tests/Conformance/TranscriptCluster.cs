@@ -4,8 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// A little cluster that does what a transcript says and prints what every node then does. Nothing happens by itself:
-/// messages and storage work wait until a command lets them go.
+/// A small cluster that executes transcript commands and prints how each node reacts. Messages and storage work stay
+/// pending until a command processes them.
 /// </summary>
 internal sealed partial class TranscriptCluster
 {

@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// One node of a transcript: a peer, its storage, the storage work that waits, and a state machine that strings
-/// payloads together and keeps every state it had.
+/// One node of a transcript. It has a Raft peer, its storage, its pending storage work and a state machine that
+/// concatenates payloads and keeps all of its past states.
 /// </summary>
 internal sealed class TranscriptNode : IRaftStorage
 {
@@ -42,7 +42,7 @@ internal sealed class TranscriptNode : IRaftStorage
 
     public Term? TermAt(long index) => Storage.TermAt(index);
 
-    /// <summary>The latest state, whatever the storage holds.</summary>
+    /// <summary>Returns the latest applied state, regardless of what the storage contains.</summary>
     public Snapshot? Snapshot() => _history[^1].Index == 0 ? null : _history[^1];
 
     public void Write(HardState hardState, EntrySlice entries, Snapshot? snapshot)
@@ -54,7 +54,7 @@ internal sealed class TranscriptNode : IRaftStorage
 
         if (snapshot is not null)
         {
-            Assert.True(entries.IsEmpty, "a snapshot and entries in one write");
+            Assert.True(entries.IsEmpty, "A write must not contain both a snapshot and entries.");
             Storage.ApplySnapshot(snapshot);
         }
 

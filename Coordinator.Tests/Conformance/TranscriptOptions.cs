@@ -4,7 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// The options and the first snapshot that an <c>add-nodes</c> line gives to its nodes; no limits unless named.
+/// The options and initial snapshot that an <c>add-nodes</c> line gives its nodes. Limits apply only if the line
+/// specifies them.
 /// </summary>
 internal sealed class TranscriptOptions
 {

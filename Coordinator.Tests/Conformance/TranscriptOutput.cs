@@ -2,7 +2,9 @@ using System.Text;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>What a command of a transcript prints. Silent while muted; log lines aren't part of it.</summary>
+/// <summary>
+/// Collects the output of a transcript command. It collects nothing while muted and never contains log lines.
+/// </summary>
 internal sealed class TranscriptOutput
 {
     private static readonly string[] LogLevels = ["DEBUG ", "INFO ", "WARN ", "ERROR "];
@@ -39,7 +41,7 @@ internal sealed class TranscriptOutput
         return text;
     }
 
-    /// <summary>Behaviour alone: without log lines, and without the "ok" that stands for no output.</summary>
+    /// <summary>Strips log lines, and the "ok" that stands for no output, so that only behavior remains.</summary>
     public static string Behaviour(string output)
     {
         IEnumerable<string> lines = output.ReplaceLineEndings("\n").Split('\n').Select(line => line.TrimEnd())

@@ -3,7 +3,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Prints what a node does in the words of the transcripts.</summary>
+/// <summary>Formats Raft state and messages in the notation of the etcd transcripts.</summary>
 internal static class TranscriptText
 {
     public static string Of(Ready ready)

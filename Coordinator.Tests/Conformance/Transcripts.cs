@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>Runs a transcript and compares, command by command.</summary>
+/// <summary>Runs a transcript and compares the output of each command with the expected output.</summary>
 internal static class Transcripts
 {
     public static void Run(IReadOnlyList<Directive> directives, string name)

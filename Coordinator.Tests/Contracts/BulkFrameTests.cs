@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Contracts;
 
-/// <summary>Frames for which no other waits: pages of watches.</summary>
+/// <summary>Tests bulk frames, such as watch pages, which must not delay other frames.</summary>
 public sealed class BulkFrameTests
 {
     private readonly byte[] _message = new byte[Limits.MessageBytesMax];
@@ -16,7 +16,7 @@ public sealed class BulkFrameTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void Bulk_arrives_in_order_whatever_its_sizes_and_all_else_arrives_too(int seed)
+    public void Bulk_frames_of_any_size_arrive_in_order_and_all_other_frames_arrive_too(int seed)
     {
         Random random = new(seed);
         List<ServerFrame> pages = [], answers = [];
@@ -39,7 +39,7 @@ public sealed class BulkFrameTests
             }
         }
         while (!_outgoing.IsEmpty)
-            Assert.True(Receive() > 0, "something waits, and nothing is written");
+            Assert.True(Receive() > 0, "Frames are pending, but nothing was written.");
 
         Assert.Equal(0, _outgoing.PendingBytes);
         Assert.Equal(pages, _received.Where(frame => frame.WatchPage is not null));
@@ -47,7 +47,7 @@ public sealed class BulkFrameTests
     }
 
     [Fact]
-    public void A_page_that_is_encoded_once_arrives_as_any_other_and_equal_ones_in_a_row_are_read_once()
+    public void A_pre_encoded_page_decodes_normally_and_consecutive_equal_pages_are_parsed_once()
     {
         WatchPage one = Page(0, 100).WatchPage, other = Page(0, 101).WatchPage;
         (long Id, WatchPage Page)[] sent = [(1, one), (300, one), (long.MaxValue, one), (4, other), (5, one), (0, one), (-1, one), (8, new()), (9, new())];
@@ -66,7 +66,7 @@ public sealed class BulkFrameTests
     [InlineData(100)]
     [InlineData(20_000)]
     [InlineData(Limits.ValueBytesMax)]
-    public void A_small_frame_goes_with_the_next_message_however_much_bulk_waits(int size)
+    public void A_small_frame_is_sent_in_the_next_message_regardless_of_pending_bulk_frames(int size)
     {
         for (int i = 1; i <= 100; i++)
             _outgoing.AddBulk(Page(i, size), Page(i, size).CalculateSize());
@@ -78,7 +78,7 @@ public sealed class BulkFrameTests
     }
 
     [Fact]
-    public void Bulk_moves_on_although_small_and_large_frames_never_end()
+    public void A_bulk_frame_is_not_starved_by_a_constant_stream_of_other_frames()
     {
         ServerFrame page = Page(1, Limits.ValueBytesMax);
         _outgoing.AddBulk(page, page.CalculateSize());
@@ -89,18 +89,18 @@ public sealed class BulkFrameTests
             _outgoing.Add(halfMessage);
             _outgoing.Add(halfMessage);
             Receive();
-            Assert.True(messages < 300, "the page never came");
+            Assert.True(messages < 300, "The page never arrived.");
         }
     }
 
     [Fact]
-    public void Bulk_waits_for_a_place_among_the_large_frames_and_gets_the_next()
+    public void A_bulk_frame_gets_the_next_free_slot_among_the_interleaved_large_frames()
     {
         for (int i = 1; i <= 10; i++)
             _outgoing.Add(Answer(i, Limits.ValueBytesMax));
         ServerFrame page = Page(11, Limits.ValueBytesMax);
         _outgoing.AddBulk(page, page.CalculateSize());
-        // The decoder refuses more frames under way than may be.
+        // The decoder would fail if more frames were interleaved than the limit allows.
         while (!_outgoing.IsEmpty)
             Receive();
         Assert.Equal(11, _received.Count);

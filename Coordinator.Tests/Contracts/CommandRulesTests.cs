@@ -13,7 +13,7 @@ public sealed class CommandRulesTests
     [InlineData(0, ErrorCode.InvalidTtl)]
     [InlineData(-1, ErrorCode.InvalidTtl)]
     [InlineData(long.MaxValue, ErrorCode.InvalidTtl)]
-    public void A_ttl_is_between_half_a_second_and_a_day(long ttl, ErrorCode expected) =>
+    public void A_TTL_must_be_between_half_a_second_and_a_day(long ttl, ErrorCode expected) =>
         Expect(expected, new Command { CreateSession = new CreateSession { TtlUs = ttl } });
 
     [Theory]
@@ -22,7 +22,7 @@ public sealed class CommandRulesTests
     [InlineData(0, ErrorCode.Ok)]
     [InlineData(86_400_000_000, ErrorCode.Ok)]
     [InlineData(86_400_000_001, ErrorCode.InvalidWait)]
-    public void A_wait_is_none_bounded_by_a_day_or_unbounded(long wait, ErrorCode expected) =>
+    public void A_wait_must_be_zero_at_most_a_day_or_infinite(long wait, ErrorCode expected) =>
         Expect(expected, Acquire(new AcquireLock { Name = "x", WaitUs = wait }));
 
     [Theory]
@@ -30,12 +30,12 @@ public sealed class CommandRulesTests
     [InlineData(15, ErrorCode.InvalidRequest)]
     [InlineData(16, ErrorCode.Ok)]
     [InlineData(17, ErrorCode.InvalidRequest)]
-    public void A_nonce_has_16_bytes_or_none(int bytes, ErrorCode expected) => Expect(
+    public void A_nonce_must_be_empty_or_16_bytes(int bytes, ErrorCode expected) => Expect(
         expected,
         new Command { CreateSession = new CreateSession { TtlUs = 1_000_000, Nonce = ByteString.CopyFrom(new byte[bytes]) } });
 
     [Fact]
-    public void A_value_is_at_most_a_mebibyte()
+    public void A_value_must_not_exceed_one_mebibyte()
     {
         Expect(ErrorCode.Ok, Put("k", Limits.ValueBytesMax));
         Expect(ErrorCode.ValueTooLarge, Put("k", Limits.ValueBytesMax + 1));
@@ -46,7 +46,7 @@ public sealed class CommandRulesTests
     [InlineData("a//b")]
     [InlineData("a/../b")]
     [InlineData("a\nb")]
-    public void Names_and_keys_are_valid(string name)
+    public void Invalid_names_and_keys_are_rejected(string name)
     {
         Expect(ErrorCode.InvalidName, Acquire(new AcquireLock { Name = name }));
         Expect(ErrorCode.InvalidName, new Command { SessionId = 1, ReleaseLock = new ReleaseLock { Name = name } });
@@ -55,7 +55,7 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void Labels_metadata_content_types_and_callers_fit_and_hold_no_control_characters()
+    public void Labels_metadata_content_types_and_callers_are_rejected_if_too_long_or_with_control_characters()
     {
         foreach (string text in (string[])[new string('x', Limits.LabelBytesMax + 1), "a\0b"])
         {
@@ -71,7 +71,7 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void Negative_ids_and_tokens_are_refused()
+    public void Negative_ids_and_tokens_are_rejected()
     {
         Expect(ErrorCode.InvalidRequest, new Command { SessionId = -1, EndSession = new EndSession() });
         Expect(ErrorCode.InvalidRequest, new Command { SessionId = 1, RequestId = -1, EndSession = new EndSession() });
@@ -82,7 +82,7 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void What_belongs_to_a_session_names_one_and_what_does_not_names_none()
+    public void Session_commands_require_a_session_id_and_sessionless_commands_forbid_one()
     {
         Expect(ErrorCode.InvalidRequest, new Command { AcquireLock = new AcquireLock { Name = "x" } });
         Expect(ErrorCode.InvalidRequest, new Command { ReleaseLock = new ReleaseLock { Name = "x" } });
@@ -95,7 +95,7 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void A_cancel_names_another_request()
+    public void A_cancel_must_identify_another_request()
     {
         Expect(ErrorCode.InvalidRequest, Cancel(new CancelWait()));
         Expect(ErrorCode.InvalidRequest, Cancel(new CancelWait { RequestId = 0 }));
@@ -106,10 +106,10 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void A_command_without_an_operation_is_refused() => Expect(ErrorCode.InvalidRequest, new Command());
+    public void A_command_without_an_operation_is_rejected() => Expect(ErrorCode.InvalidRequest, new Command());
 
     [Fact]
-    public void Only_leaders_gather_keep_alives_and_let_time_pass()
+    public void Clients_cannot_send_KeepAlive_or_AdvanceTime_commands()
     {
         var keepAlive = new Command { KeepAlive = new KeepAlive { SessionIds = { 1 }, AsOfUs = long.MaxValue } };
         var advance = new Command { AdvanceTime = new AdvanceTime() };
@@ -139,7 +139,7 @@ public sealed class CommandRulesTests
     [InlineData(2, 9, false)]
     [InlineData(2, 2, true)]
     [InlineData(0, 0, true)]
-    public void Nobody_can_have_answers_to_requests_that_he_has_not_made(long requestId, long answeredBelow, bool valid)
+    public void AnsweredBelow_must_not_exceed_the_request_id(long requestId, long answeredBelow, bool valid)
     {
         var command = new Command
         {

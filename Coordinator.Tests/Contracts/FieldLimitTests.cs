@@ -3,18 +3,18 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Contracts;
 
-/// <summary>Limits of single fields, at the limit and one past it.</summary>
+/// <summary>Tests the limits of individual fields, at the limit and just beyond it.</summary>
 public sealed class FieldLimitTests
 {
     private static readonly long HoldMaxUs = (long)Limits.HoldMax.TotalMicroseconds;
     private static readonly long LockDelayMaxUs = (long)Limits.LockDelayMax.TotalMicroseconds;
 
     [Fact]
-    public void A_client_may_send_a_maximum_hold_of_zero() =>
+    public void A_client_can_send_a_MaxHold_of_zero() =>
         Assert.Null(CommandRules.CheckFromClient(Acquire(new AcquireLock { Name = "x", MaxHoldUs = 0 })));
 
     [Fact]
-    public void A_holding_lasts_a_day_at_most()
+    public void MaxHold_must_not_exceed_one_day()
     {
         Expect(ErrorCode.Ok, Acquire(new AcquireLock { Name = "x", MaxHoldUs = HoldMaxUs }));
         Expect(ErrorCode.InvalidHoldTime, Acquire(new AcquireLock { Name = "x", MaxHoldUs = HoldMaxUs + 1 }));
@@ -22,7 +22,7 @@ public sealed class FieldLimitTests
     }
 
     [Fact]
-    public void A_lock_delay_lasts_a_minute_at_most_of_leases_too()
+    public void The_lock_delay_of_locks_and_leases_must_not_exceed_one_minute()
     {
         foreach ((long us, ErrorCode code) in new[]
             { (LockDelayMaxUs, ErrorCode.Ok), (LockDelayMaxUs + 1, ErrorCode.InvalidHoldTime), (-1, ErrorCode.InvalidHoldTime) })
@@ -33,7 +33,7 @@ public sealed class FieldLimitTests
     }
 
     [Fact]
-    public void A_least_hold_is_of_exclusive_locks_and_lasts_a_day_at_most()
+    public void A_minimum_hold_time_requires_an_exclusive_lock_and_must_not_exceed_one_day()
     {
         Expect(ErrorCode.Ok, Acquire(AtLeast(HoldMaxUs)));
         Expect(ErrorCode.InvalidHoldTime, Acquire(AtLeast(HoldMaxUs + 1)));
@@ -50,7 +50,7 @@ public sealed class FieldLimitTests
             change(changed);
             Expect(ErrorCode.InvalidRequest, Acquire(changed));
         }
-        // By this a program that doesn't know of least holds refuses one.
+        // The marker value makes a version that does not support minimum hold times reject the request.
         AcquireLock unknown = AtLeast(1);
         unknown.AtLeastUs = 0;
         Expect(ErrorCode.InvalidRequest, Acquire(unknown));
@@ -59,7 +59,7 @@ public sealed class FieldLimitTests
     }
 
     [Fact]
-    public void So_many_peers_change_at_once_and_no_more()
+    public void A_membership_change_must_have_between_one_and_the_maximum_number_of_changes()
     {
         Expect(ErrorCode.Ok, Removing(CommandRules.PeerChangesMax));
         Expect(ErrorCode.InvalidRequest, Removing(CommandRules.PeerChangesMax + 1));
@@ -71,7 +71,7 @@ public sealed class FieldLimitTests
     [InlineData(16, true)]
     [InlineData(17, false)]
     [InlineData(0, false)]
-    public void An_addition_of_a_peer_has_a_nonce_of_16_bytes(int bytes, bool valid) => Assert.Equal(
+    public void AddPeer_requires_a_16_byte_nonce(int bytes, bool valid) => Assert.Equal(
         valid,
         ClusterRules.Check(new ClusterRequest { AddPeer = new GrowGroup { Nonce = ByteString.CopyFrom(new byte[bytes]) } }) is null);
 

@@ -13,7 +13,7 @@ public sealed class FramingTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void All_frames_arrive_whole_and_small_ones_in_order(int seed)
+    public void All_frames_arrive_intact_and_small_frames_arrive_in_order(int seed)
     {
         Random random = new(seed);
         OutgoingFrames outgoing = new();
@@ -42,7 +42,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void The_largest_request_arrives_with_all_that_its_frame_adds_to_it()
+    public void The_largest_request_arrives_even_with_the_maximum_frame_overhead()
     {
         ClientFrame frame = Put(long.MaxValue, Limits.RequestBytesMax, new Random(1));
         frame.Group = Limits.GroupsMax;
@@ -57,13 +57,15 @@ public sealed class FramingTests
         Assert.Equal([frame], received);
     }
 
-    /// <summary>The field of a session's watch, within the one of a watch, with a length that no frame can have.</summary>
+    /// <summary>
+    /// The frame has a session watch field, nested in a watch field, whose length exceeds any possible frame.
+    /// </summary>
     [Theory]
     [InlineData(new byte[] { 0xff, 0xff, 0xff, 0xff, 0x07 })]
     [InlineData(new byte[] { 0xfc, 0xff, 0xff, 0xff, 0x07 })]
     [InlineData(new byte[] { 0xff, 0xff, 0xff, 0xff, 0x57 })]
     [InlineData(new byte[] { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01 })]
-    public void A_length_beyond_all_bounds_deep_inside_a_frame_is_refused_by_name(byte[] length)
+    public void An_impossible_length_in_a_nested_field_is_rejected_as_InvalidRequest(byte[] length)
     {
         byte[][] rests = [[], [0x08], [0x08, 0x80], [0x08, 0x80, 0x80], [0xff], [0x0a, 0xff], [0x0a, 0xff, 0xff, 0xff, 0xff, 0x07, 0x08]];
         foreach (byte[] rest in rests)
@@ -77,7 +79,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_small_frame_shares_the_next_message_with_a_megabyte_under_way()
+    public void A_small_frame_is_sent_in_the_next_message_while_a_megabyte_frame_is_in_progress()
     {
         OutgoingFrames outgoing = new();
         FrameDecoder<ClientFrame> decoder = FrameDecoder.ForSilo();
@@ -93,7 +95,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_large_frame_moves_on_although_small_ones_never_end()
+    public void A_large_frame_is_not_starved_by_a_constant_stream_of_small_frames()
     {
         OutgoingFrames outgoing = new();
         FrameDecoder<ClientFrame> decoder = FrameDecoder.ForSilo();
@@ -113,7 +115,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void Both_kinds_of_frames_write_a_fragment_the_same_way()
+    public void Client_and_server_frames_encode_a_fragment_identically()
     {
         Fragment piece = new() { Id = 3, Last = true, Data = ByteString.CopyFromUtf8("x") };
         Assert.Equal(
@@ -121,7 +123,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void More_large_frames_than_may_interleave_wait_and_all_arrive()
+    public void Large_frames_beyond_the_interleaving_limit_wait_and_all_arrive()
     {
         OutgoingFrames outgoing = new();
         FrameDecoder<ClientFrame> decoder = FrameDecoder.ForSilo();
@@ -134,7 +136,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_frame_of_the_largest_size_goes_as_one_and_a_byte_more_as_fragments()
+    public void A_frame_at_the_size_limit_is_sent_whole_and_a_larger_frame_is_fragmented()
     {
         int overhead = Put(1, 30_000, new Random(1)).CalculateSize() - 30_000;
         ClientFrame largest = Put(1, FrameLimits.FrameBytesMax - overhead, new Random(1));
@@ -147,7 +149,7 @@ public sealed class FramingTests
         int written = outgoing.WriteMessage(_message);
         int first = BinaryPrimitives.ReadInt32LittleEndian(_message);
         Assert.True(first <= FrameLimits.FrameBytesMax);
-        Assert.True(written > FrameLimits.HeaderBytes + first, "the rest shares the message");
+        Assert.True(written > FrameLimits.HeaderBytes + first, "The remaining fragment should be in the same message.");
     }
 
     [Fact]
@@ -175,13 +177,13 @@ public sealed class FramingTests
 
     [Theory]
     [MemberData(nameof(Damaged))]
-    public void Damaged_messages_are_refused_by_name(byte[] message, ErrorCode code) =>
+    public void Malformed_messages_are_rejected_with_the_expected_error_code(byte[] message, ErrorCode code) =>
         Assert.Equal(code, FrameDecoder.ForSilo().Decode(message, [])?.Code);
 
     [Fact]
-    public void A_name_that_is_not_UTF8_does_not_pass_for_another_name()
+    public void A_name_that_is_not_valid_UTF8_is_not_accepted_as_another_name()
     {
-        // GetLock.name = 0xFF, in Query, in ClientFrame. The protobuf reader puts U+FFFD in its place.
+        // GetLock.name = 0xFF, nested in a Query in a ClientFrame. The protobuf reader replaces the byte with U+FFFD.
         byte[] frame = [0x22, 5, 0x22, 3, 0x0a, 1, 0xff];
         List<ClientFrame> received = [];
         FramingError? error = FrameDecoder.ForSilo().Decode(Framed(frame), received);
@@ -189,7 +191,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_receiver_holds_no_more_than_its_limits()
+    public void The_reassembler_enforces_its_size_and_count_limits()
     {
         Reassembler perFrame = new(new ReassemblyLimits(10, 100));
         Assert.Null(perFrame.Add(Piece(1, 10), out _));
@@ -208,7 +210,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_completed_frame_gives_its_budget_back()
+    public void A_completed_frame_frees_its_reassembly_budget()
     {
         Reassembler reassembler = new(new ReassemblyLimits(10, 10));
         for (int round = 0; round < 3; round++)
@@ -222,7 +224,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_fragment_inside_fragments_is_refused()
+    public void A_nested_fragment_is_rejected()
     {
         ClientFrame inner = new() { Fragment = Piece(1, 1, last: true) };
         ClientFrame outer = new() { Fragment = new Fragment { Id = 2, Last = true, Data = inner.ToByteString() } };

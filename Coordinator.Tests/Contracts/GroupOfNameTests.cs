@@ -4,7 +4,10 @@ namespace Coordinator.Tests.Contracts;
 
 public sealed class GroupOfNameTests
 {
-    /// <summary>Computed apart from the code: another answer would send a stored name to a group that does not have it.</summary>
+    /// <summary>
+    /// The expected values were computed independently of the code. A different result would route a stored name to a
+    /// group that does not have it.
+    /// </summary>
     [Theory]
     [InlineData("a", 315)]
     [InlineData("foobar", 275)]
@@ -12,7 +15,7 @@ public sealed class GroupOfNameTests
     [InlineData("orders/eu/1", 617)]
     [InlineData("billing/x", 627)]
     [InlineData("日本/大阪", 659)]
-    public void A_name_stays_in_its_group_for_ever(string name, int group) => Assert.Equal(group, GroupOfName.Of(name, 1000));
+    public void The_group_of_a_name_never_changes(string name, int group) => Assert.Equal(group, GroupOfName.Of(name, 1000));
 
     [Fact]
     public void Names_are_spread_evenly()
@@ -24,7 +27,7 @@ public sealed class GroupOfNameTests
     }
 
     [Fact]
-    public void A_prefix_without_a_whole_namespace_is_in_several_groups()
+    public void A_prefix_without_a_complete_namespace_spans_several_groups()
     {
         Assert.Null(GroupOfName.OfPrefix("", 2));
         Assert.Null(GroupOfName.OfPrefix("orders", 2));
@@ -33,5 +36,5 @@ public sealed class GroupOfNameTests
     }
 
     [Fact]
-    public void The_longest_name_has_a_group() => Assert.InRange(GroupOfName.Of(new string('é', Limits.NameBytesMax / 2), 7), 0, 6);
+    public void A_name_of_the_maximum_length_maps_to_a_group() => Assert.InRange(GroupOfName.Of(new string('é', Limits.NameBytesMax / 2), 7), 0, 6);
 }

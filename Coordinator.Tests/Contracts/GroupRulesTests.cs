@@ -8,14 +8,14 @@ public sealed class GroupRulesTests
     private static readonly string[] In = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
 
     [Fact]
-    public void A_name_places_a_request_that_says_no_group()
+    public void A_request_without_a_group_is_routed_by_its_name()
     {
         for (int group = 0; group < Groups; group++)
             Assert.Equal(new GroupRoute(group, null), GroupRules.Route(Put($"{In[group]}/key"), null, Groups));
     }
 
     [Fact]
-    public void A_request_for_another_group_than_its_names_is_refused()
+    public void A_request_whose_group_does_not_match_its_names_is_rejected()
     {
         Assert.Equal(new GroupRoute(2, null), GroupRules.Route(Put($"{In[2]}/key"), 2, Groups));
         AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(Put($"{In[2]}/key"), 1, Groups));
@@ -26,7 +26,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void Every_command_with_a_name_is_refused_by_another_group()
+    public void Every_command_with_a_name_is_rejected_by_the_wrong_group()
     {
         string name = In[1];
         Command[] commands =
@@ -62,7 +62,7 @@ public sealed class GroupRulesTests
         ];
         foreach (Command command in commands)
             AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(command, 0, Groups));
-        // What is left has no name, or a part of the prefix's names in each group.
+        // The remaining commands have no name, or apply to a part of the prefix's names in every group.
         Assert.Equal(
             commands.Select(command => command.OperationCase).Order()
                 .Concat([
@@ -78,7 +78,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void Names_of_two_groups_in_one_request_are_refused_with_both_of_them()
+    public void A_request_with_names_in_two_groups_is_rejected_and_both_names_are_reported()
     {
         GroupRoute route = GroupRules.Route(
             new Command { AcquireLock = new AcquireLock { Name = $"{In[0]}/a", Also = { new AlsoAcquire { Name = $"{In[3]}/b" } } } },
@@ -89,7 +89,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void A_prefix_that_is_no_whole_namespace_needs_a_group()
+    public void A_prefix_without_a_complete_namespace_requires_an_explicit_group()
     {
         var list = new Query { ListConfig = new ListConfig { Prefix = "ns" } };
         AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(list, null, Groups));
@@ -100,7 +100,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void A_transaction_deletes_no_prefix_that_is_in_several_groups()
+    public void A_transaction_cannot_delete_a_prefix_that_spans_groups()
     {
         var half = new Command
         {
@@ -117,7 +117,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void What_names_nothing_has_to_say_its_group()
+    public void A_request_without_a_name_requires_a_valid_explicit_group()
     {
         var list = new Query { ListSessions = new ListSessions() };
         AssertRefused(ErrorCode.InvalidRequest, GroupRules.Route(list, null, Groups));
@@ -127,7 +127,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void A_cluster_of_one_group_takes_all_names_and_no_other_group()
+    public void A_single_group_cluster_accepts_all_names_and_rejects_other_group_numbers()
     {
         Assert.Equal(new GroupRoute(0, null), GroupRules.Route(Put("any"), null, 1));
         Assert.Equal(new GroupRoute(0, null), GroupRules.Route(new Query { ListSessions = new ListSessions() }, 0, 1));

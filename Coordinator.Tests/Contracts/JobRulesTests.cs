@@ -2,13 +2,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Contracts;
 
-/// <summary>What of jobs is refused whatever the state.</summary>
+/// <summary>Tests the validation of job commands that does not depend on the replicated state.</summary>
 public sealed class JobRulesTests
 {
     private static readonly long DayUs = (long)Limits.HoldMax.TotalMicroseconds;
 
     [Fact]
-    public void A_run_takes_a_single_exclusive_lock_by_a_try_and_nothing_else()
+    public void A_run_must_be_a_zero_wait_acquire_of_a_single_exclusive_lock()
     {
         Expect(ErrorCode.Ok, Claim(_ => { }));
         Expect(ErrorCode.Ok, Claim(claim => (claim.MaxHoldUs, claim.LockDelayUs, claim.Concurrent, claim.Label) = (1, 1, true, "host")));
@@ -20,7 +20,7 @@ public sealed class JobRulesTests
             claim => claim.Value = "", claim => claim.Value = "other", claim => claim.Value = CommandRules.HeldAtLeastValue,
             claim => claim.Run.ScheduleVersion = 0, claim => claim.Run.DueUnixMs = 0, claim => claim.Run.DueUnixMs = AccessRules.UnixMsMax + 1,
             claim => claim.Run.NextDueUnixMs = -1,
-            // By this a program that doesn't know of runs refuses one.
+            // The marker value makes a version that does not support runs reject the request.
             claim => claim.Run = null,
         ])
         {
@@ -29,7 +29,7 @@ public sealed class JobRulesTests
     }
 
     [Fact]
-    public void A_result_is_of_a_lock_and_only_what_failed_or_was_stopped_is_tried_again()
+    public void A_run_result_requires_a_lock_and_only_failed_or_stopped_runs_can_be_retried()
     {
         Expect(ErrorCode.Ok, End(new RunResult { Outcome = RunOutcome.Failed, Message = new string('m', 256), RetryAfterUs = DayUs }));
         Expect(ErrorCode.Ok, End(new RunResult { Outcome = RunOutcome.Stopped, RetryAfterUs = 0 }));
@@ -48,7 +48,7 @@ public sealed class JobRulesTests
     }
 
     [Fact]
-    public void A_job_has_a_name_and_a_schedule_of_a_kilobyte_and_is_put_in_a_session()
+    public void A_job_requires_a_valid_name_a_schedule_of_at_most_1_KiB_and_a_session()
     {
         Expect(ErrorCode.Ok, Put(new string('s', 1024)));
         Expect(ErrorCode.InvalidRequest, Put(new string('s', 1025)));

@@ -2,14 +2,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Contracts;
 
-/// <summary>Releases of settings are in the group of their settings, whose names are found in theirs.</summary>
+/// <summary>
+/// Tests the keys of settings rollouts. A rollout key is in the same group as its settings and contains their prefix.
+/// </summary>
 public sealed class ReleaseNamesTests
 {
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
     [InlineData(200)]
-    public void A_release_is_in_the_group_of_its_settings(int groups)
+    public void A_rollout_key_is_in_the_same_group_as_its_settings(int groups)
     {
         foreach (string prefix in (string[])["app/", "app/Shop/", "stock/", "größe/"])
         {
@@ -26,6 +28,6 @@ public sealed class ReleaseNamesTests
     [InlineData("~release/app/x")]
     [InlineData("~releases2x/app/x")]
     [InlineData("app/~releases/x")]
-    public void Other_names_are_their_own(string name) =>
+    public void Similar_names_are_not_mistaken_for_rollout_keys(string name) =>
         Assert.Equal((false, name), (ReleaseNames.IsRelease(name), ReleaseNames.SettingsOf(name)));
 }

@@ -24,14 +24,14 @@ public sealed class ResourceNameTests
     [InlineData("a\nb")]
     [InlineData("a\u0085b")]
     [InlineData("a\uFFFDb")]
-    public void A_name_that_breaks_a_rule_is_refused_with_a_reason(string? name) =>
+    public void An_invalid_name_is_rejected_with_a_reason(string? name) =>
         Assert.NotNull(ResourceName.Problem(name));
 
     [Fact]
-    public void An_unpaired_surrogate_is_refused() => Assert.NotNull(ResourceName.Problem("a" + '\ud800'));
+    public void An_unpaired_surrogate_is_rejected() => Assert.NotNull(ResourceName.Problem("a" + '\ud800'));
 
     [Fact]
-    public void A_name_of_exactly_the_limit_is_valid_and_one_byte_more_is_not()
+    public void A_name_at_the_byte_limit_is_valid_and_a_longer_name_is_not()
     {
         string half = new('é', Limits.NameBytesMax / 2);
         Assert.Null(ResourceName.Problem(half));

@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Contracts;
 public sealed class TransactionRulesTests
 {
     [Fact]
-    public void Compares_and_operations_are_at_most_128_in_all()
+    public void A_transaction_has_at_most_128_compares_and_operations_in_total()
     {
         var transaction = new Transaction();
         for (int i = 0; i < 43; i++)
@@ -22,7 +22,7 @@ public sealed class TransactionRulesTests
     }
 
     [Fact]
-    public void A_branch_writes_a_key_once_and_the_other_branch_may_write_it_too()
+    public void A_key_can_be_written_only_once_per_branch()
     {
         Expect(ErrorCode.Ok, new Transaction { Then = { Put("a"), Put("b") }, Else = { Put("a"), Delete("b") } });
         Expect(ErrorCode.DuplicateKey, new Transaction { Then = { Put("a"), Put("a") } });
@@ -33,16 +33,16 @@ public sealed class TransactionRulesTests
     }
 
     [Fact]
-    public void A_transaction_in_a_transaction_is_refused_by_name() => Expect(
+    public void A_nested_transaction_is_rejected_with_NestedTransaction() => Expect(
         ErrorCode.NestedTransaction,
         new Transaction { Then = { new ConfigOperation { Transaction = new Transaction { Then = { Put("a") } } } } });
 
     [Fact]
-    public void A_transaction_is_no_larger_than_a_request()
+    public void A_transaction_must_not_exceed_the_request_size_limit()
     {
         var transaction = new Transaction { Then = { Put("a", Limits.ValueBytesMax), Put("b") } };
         int room = Limits.RequestBytesMax - transaction.CalculateSize();
-        // Two more bytes of length for a value of so many bytes.
+        // A value of this size needs two more bytes for its length prefix.
         transaction.Then[1].Put.Value = ByteString.CopyFrom(new byte[room - 8]);
         while (transaction.CalculateSize() < Limits.RequestBytesMax)
             transaction.Then[1].Put.ContentType += "x";
@@ -52,7 +52,7 @@ public sealed class TransactionRulesTests
     }
 
     [Fact]
-    public void What_an_operation_or_a_compare_lacks_is_named()
+    public void Invalid_operations_and_compares_are_rejected_with_a_specific_error_code()
     {
         Expect(ErrorCode.InvalidRequest, new Transaction { Then = { new ConfigOperation() } });
         Expect(ErrorCode.InvalidRequest, new Transaction { Compares = { new Compare { Key = "k" } } });
@@ -69,7 +69,7 @@ public sealed class TransactionRulesTests
     }
 
     [Fact]
-    public void A_key_is_bound_to_a_session_that_puts_it()
+    public void Binding_a_key_requires_a_session()
     {
         var put = new PutConfig { Key = "k", BindSession = true };
         var transaction = new Transaction { Then = { new ConfigOperation { Put = put } } };
@@ -80,7 +80,7 @@ public sealed class TransactionRulesTests
     }
 
     [Fact]
-    public void Revisions_count_from_1()
+    public void Out_of_range_revisions_and_versions_are_rejected()
     {
         Expect(ErrorCode.InvalidRequest, new Command { CompactConfig = new CompactConfig() });
         Expect(ErrorCode.InvalidRequest, new Command { RollBackConfig = new RollBackConfig { Prefix = "a" } });

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Contracts;
 public sealed class WatchRulesTests
 {
     [Fact]
-    public void A_watch_is_of_exactly_one_thing()
+    public void A_watch_must_have_exactly_one_target()
     {
         Expect(ErrorCode.InvalidRequest, new Watch());
         Expect(ErrorCode.Ok, new Watch { Config = new WatchConfig { Key = "k" } });
@@ -14,7 +14,7 @@ public sealed class WatchRulesTests
     }
 
     [Fact]
-    public void A_key_is_a_name_and_a_prefix_may_be_empty_or_end_in_a_slash()
+    public void A_watched_key_must_be_a_valid_name_but_a_prefix_can_be_empty_or_end_in_a_slash()
     {
         Expect(ErrorCode.InvalidName, new Watch { Config = new WatchConfig { Key = "" } });
         Expect(ErrorCode.InvalidName, new Watch { Config = new WatchConfig { Key = "a/" } });
@@ -25,14 +25,14 @@ public sealed class WatchRulesTests
     }
 
     [Fact]
-    public void A_prefix_is_as_long_as_a_name_may_be_and_no_longer()
+    public void A_prefix_must_not_exceed_the_name_length_limit()
     {
         Expect(ErrorCode.Ok, Prefix(Limits.NameBytesMax));
         Expect(ErrorCode.InvalidName, Prefix(Limits.NameBytesMax + 1));
     }
 
     [Fact]
-    public void Positions_are_not_negative()
+    public void Negative_positions_are_rejected()
     {
         Expect(ErrorCode.InvalidRequest, new Watch { SeenIndex = -1, Config = new WatchConfig { Key = "k" } });
         Expect(ErrorCode.InvalidRequest, new Watch { Config = new WatchConfig { Key = "k", FromRevision = -1 } });
@@ -43,7 +43,7 @@ public sealed class WatchRulesTests
     }
 
     [Fact]
-    public void A_session_has_an_id() =>
+    public void A_session_watch_requires_a_session_id() =>
         Expect(ErrorCode.InvalidRequest, new Watch { Session = new ObserveSession { SessionId = 0 } });
 
     private static Watch Prefix(int length) => new() { Config = new WatchConfig { Key = new string('k', length), IsPrefix = true } };

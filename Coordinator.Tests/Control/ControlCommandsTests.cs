@@ -18,7 +18,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>What coordctl does with settings in files, for operators, and for shells.</summary>
+/// <summary>Tests the coordctl commands for settings files, operator tasks and shell integration.</summary>
 public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
@@ -28,7 +28,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Settings_go_from_files_to_the_cluster_and_back()
+    public async Task Settings_round_trip_between_files_and_the_cluster()
     {
         string json = FileOf("appsettings.json", "{\r\n  \"Shop\": { \"Currency\": \"EUR\", \"Sizes\": [\"S\", \"M\"] }\r\n}\r\n", Encoding.Unicode);
         string env = FileOf(".env", "export Shop__Currency='CHF'\r\nName=Süd\r\n", new UTF8Encoding(encoderShouldEmitUTF8Identifier: true));
@@ -45,9 +45,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal("0 written, 1 deleted, 3 the same\n", (await Program.AskAsync("config", "import", exported, "--prefix", "files/", "--delete")).Output);
     }
 
-    /// <summary>A name with "/" is no part of a key: what has such names stays together.</summary>
+    /// <summary>
+    /// A property name that contains "/" cannot be a key segment, so objects with such names are stored as one value.
+    /// </summary>
     [Fact]
-    public async Task Of_several_files_the_later_ones_win_whatever_is_whole_in_one_and_in_parts_in_another()
+    public async Task Later_files_override_earlier_files_even_if_one_stores_a_section_whole_and_another_in_parts()
     {
         string first = FileOf("first.json", """{ "Shop": { "Currency": "EUR", "Name": "ours" }, "Empty": [], "None": null }""", Encoding.UTF8);
         string env = FileOf("more.env", "Sizes__0=S\nSizes__1=M\nShop/Open=true\n", Encoding.UTF8);
@@ -71,7 +73,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_file_that_cannot_be_read_is_refused_with_its_place_and_nothing_is_changed()
+    public async Task A_malformed_file_is_rejected_with_its_line_and_column_and_nothing_is_imported()
     {
         string good = FileOf("good.json", "{ \"a\": 1 }", Encoding.UTF8), bad = FileOf("bad.json", "{\n  \"a\": 1,\n  \"b\" 2\n}", Encoding.UTF8);
 
@@ -84,7 +86,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_slip_in_a_name_makes_no_whole_setting_of_what_is_beside_it()
+    public async Task A_typo_in_a_setting_name_is_rejected_instead_of_overwriting_its_section()
     {
         await group.Client.Configuration.PutAsync("slip/Shop/ApiKey", "kept");
         string good = FileOf("shop.json", """{ "Shop": { "Currency": "EUR" } }""", Encoding.UTF8), bad = FileOf("slip.env", "Shop____Theme=dark\n", Encoding.UTF8);
@@ -97,7 +99,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_roll_back_and_what_shows_it_first_keep_to_the_name_that_is_given()
+    public async Task Rollback_and_diff_match_the_given_name_only_at_a_segment_boundary()
     {
         CoordinatorConfiguration stored = group.Client.Configuration;
         string[] keys = ["reach/shop/a", "reach/shop", "reach/shop-admin/a", "reach/shopping"];
@@ -113,7 +115,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_roll_back_is_one_revision_however_the_keys_are_separated()
+    public async Task A_rollback_creates_one_revision_regardless_of_the_key_separators()
     {
         CoordinatorConfiguration stored = group.Client.Configuration;
         string[] keys = ["once/shop", "once/shop/a", "once/shop:b", "once/shop__c"];
@@ -127,7 +129,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_roll_back_of_more_than_a_transaction_takes_leaves_nothing_out()
+    public async Task A_rollback_that_exceeds_the_transaction_limit_restores_every_key()
     {
         CoordinatorConfiguration stored = group.Client.Configuration;
         Setting[] Values(string value) => [.. Enumerable.Range(0, 70).Select(i => new Setting($"Item{i}", value))];
@@ -147,7 +149,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_first_part_of_names_can_be_compared_in_a_cluster_of_several_groups()
+    public async Task Diff_accepts_a_bare_namespace_in_a_cluster_with_several_groups()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync([new FakeCluster(0), new FakeCluster(1)]);
 
@@ -157,7 +159,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task An_export_that_lacks_something_ends_otherwise_than_a_whole_one()
+    public async Task An_incomplete_export_has_a_distinct_exit_code()
     {
         await group.Client.Configuration.PutAsync("lacks/Name", "shop");
         string file = Path.Combine(_folder, "lacks.json");
@@ -171,7 +173,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task What_may_be_secret_is_in_no_list_and_in_a_file_for_its_owner_alone()
+    public async Task Likely_secrets_are_masked_in_listings_and_exported_to_a_file_that_only_its_owner_can_read()
     {
         string file = FileOf("secret.json", """{ "ConnectionStrings": { "Main": "Host=x;Password=y" }, "Smtp": { "Password": "hunter2" }, "Name": "shop" }""", Encoding.UTF8);
         string exported = Path.Combine(_folder, "exported.json");
@@ -194,7 +196,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task Text_in_an_old_code_page_is_refused_by_name_or_read_as_it_is_said_to_be()
+    public async Task Text_in_a_legacy_code_page_is_rejected_unless_the_encoding_is_specified()
     {
         string file = Path.Combine(_folder, "old.env"), value = Path.Combine(_folder, "old.txt");
         File.WriteAllBytes(file, Encoding.Latin1.GetBytes("City=Zürich\n"));
@@ -213,7 +215,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_document_can_be_the_text_of_one_setting_and_a_broken_one_is_told()
+    public async Task A_JSON_document_can_be_stored_as_text_and_invalid_JSON_causes_a_warning()
     {
         Assert.Equal(0, await Program.RunHereAsync("config", "put", "whole/Template", "{\"a\":1}", "--text"));
         using var settings = (ConfigurationRoot)new ConfigurationBuilder()
@@ -229,7 +231,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task An_export_of_nothing_says_what_there_is()
+    public async Task An_empty_export_or_listing_suggests_existing_prefixes()
     {
         await group.Client.Configuration.PutAsync("exists/a", "1");
 
@@ -240,7 +242,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task An_empty_file_deletes_nothing()
+    public async Task Importing_an_empty_file_with_delete_is_rejected()
     {
         await group.Client.Configuration.PutAsync("kept/a", "1");
         Assert.Equal(2, await Program.RunHereAsync("config", "import", FileOf("empty.env", "\n", Encoding.UTF8), "--prefix", "kept/", "--delete"));
@@ -248,7 +250,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task An_empty_value_is_stored_only_where_one_is_given()
+    public async Task An_empty_value_is_stored_only_if_it_is_given_explicitly()
     {
         await group.Client.Configuration.PutAsync("put/a", "1");
 
@@ -264,20 +266,20 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_silo_that_takes_requests_and_does_not_answer_leaves_time_for_the_others()
+    public async Task An_unresponsive_server_leaves_time_to_try_the_other_endpoints()
     {
         using TcpListener silent = new(IPAddress.Loopback, 0);
         silent.Start();
         ControlProgram asking = new($"http://{silent.LocalEndpoint}");
         int code = -1;
-        // On a busy machine four seconds may be too little once.
+        // On a busy machine, four seconds is occasionally too short.
         for (int tries = 0; tries < 5 && code != 0; tries++)
             code = await asking.RunHereAsync("access", "me", "--endpoint", group.Address, "--timeout", "4s");
         Assert.Equal(0, code);
     }
 
     [Fact]
-    public async Task A_lease_that_was_asked_for_without_an_answer_may_be_held()
+    public async Task A_lease_acquire_without_a_response_exits_with_the_unknown_outcome_code()
     {
         using TcpListener silent = new(IPAddress.Loopback, 0);
         silent.Start();
@@ -287,7 +289,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_watch_ends_when_nobody_reads_it_any_more()
+    public async Task A_watch_exits_when_its_output_pipe_is_closed()
     {
         using Process watch = Program.Start("config", "watch", "watched/");
         watch.StandardOutput.Close();
@@ -300,7 +302,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task What_was_in_force_and_who_held_what_is_told_by_the_time_of_day()
+    public async Task Past_values_and_lock_holders_can_be_queried_by_time()
     {
         CoordinatorConfiguration configuration = group.Client.Configuration;
         await configuration.PutAsync("times/a", "1");
@@ -322,7 +324,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             Assert.True(await group.Client.Locks.ForceReleaseAsync("times/lock", "it hangs"));
         DateTimeOffset before = DateTimeOffset.Now;
         await using LockHandle held = await group.Client.Locks.AcquireAsync("times/lock", new() { Label = "at night" });
-        // It may be midnight in between.
+        // Midnight may have passed between the two readings.
         string[] days = [.. new[] { before, DateTimeOffset.Now }.Select(time => TimeText.Format(time)[..10])];
         ControlResult past = await Program.RunAsync("held", "times/lock", "--since", at);
         Assert.Contains("at night", past.Output, StringComparison.Ordinal);
@@ -336,7 +338,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task The_history_of_a_key_goes_back_to_what_it_was_when_history_was_forgotten()
+    public async Task The_history_of_a_key_starts_with_its_value_at_the_last_compaction()
     {
         CoordinatorConfiguration configuration = group.Client.Configuration;
         await configuration.PutAsync("history/a", "1");
@@ -352,7 +354,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task The_history_of_a_key_can_be_read_while_others_write_and_the_oldest_is_forgotten_all_the_time()
+    public async Task The_history_of_a_key_can_be_read_during_continuous_writes_and_compactions()
     {
         const int Kept = 40;
         CoordinatorConfiguration configuration = group.Client.Configuration;
@@ -376,11 +378,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         await writer;
     }
 
-    /// <summary>With what coordctl runs commands by, and where that is missing.</summary>
+    /// <summary>Runs with and without the helper programs that coordctl uses to launch commands.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_command_is_looked_for_in_PATH_and_not_in_the_current_folder(bool hasOthers)
+    public async Task A_command_is_resolved_through_PATH_and_not_from_the_current_directory(bool hasOthers)
     {
         string path = Directory.CreateDirectory(Path.Combine(_folder, "bin")).FullName;
         ProgramOf(Path.Combine(path, "which-one"), "the one in PATH");
@@ -398,7 +400,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task What_several_machines_start_is_done_by_the_first_of_them()
+    public async Task With_at_least_only_the_first_of_several_machines_runs_the_command()
     {
         string[] job = ["lock", "jobs/once", "--at-least", "10m", "--", "true"];
         Assert.Equal(0, await Program.ExitCodeAsync(job));
@@ -407,31 +409,31 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(0, await Program.RunHereAsync("force-release", "jobs/once", "--reason", "again"));
         Assert.Equal(0, await Program.ExitCodeAsync(job));
 
-        // Nothing was done: another machine may have the command.
+        // The command was not found and did not run, so another machine that has it can still take the lock.
         Assert.Equal(127, await Program.ExitCodeAsync("lock", "jobs/other", "--at-least", "10m", "--", "no-such-program"));
         Assert.Equal(127, await Program.ExitCodeAsync("lock", "jobs/other", "--at-least", "10m", "--", "./no-such-program"));
         Assert.Equal(0, await Program.ExitCodeAsync("lock", "jobs/other", "--at-least", "10m", "--", "true"));
 
-        // It was run, and something in it was not found.
+        // The command ran and itself exited with "not found", so it counts as done.
         string[] failed = ["lock", "jobs/failed", "--at-least", "10m", "--", "sh", "-c", "exit 127"];
         Assert.Equal(127, await Program.ExitCodeAsync(failed));
         Assert.Equal(124, await Program.ExitCodeAsync(failed));
         Assert.Equal(125, await Program.RunHereAsync("lock", "jobs/shared", "--shared", "--at-least", "10m", "--", "true"));
     }
 
-    /// <summary>The one line of a crontab, as two machines run it.</summary>
+    /// <summary>Simulates two machines that run the same crontab line.</summary>
     [Fact]
-    public async Task One_line_in_two_crontabs_is_one_run_and_another_one_only_if_its_machine_dies()
+    public async Task The_same_crontab_line_on_two_machines_runs_once_and_again_only_if_its_machine_dies()
     {
         string report = Path.Combine(_folder, "report"), done = Path.Combine(_folder, "done");
-        // Not due again while this runs.
+        // The job does not become due again during the test.
         string schedule = $"0 {(TimeProvider.System.GetLocalNow().Hour + 12) % 24} * * *";
         string[] line = ["job", "run", "reports/nightly", "--schedule", schedule, "--if-lost", "start-again", "--", "sh", "-c",
             $"echo $COORDINATOR_ATTEMPT $COORDINATOR_FENCING_TOKEN >> {report}; until [ -e {done} ]; do sleep 0.1; done; exit 3"];
         using Process first = Program.Start(line);
         while (!File.Exists(report))
             await Task.Delay(20);
-        // Cron mails whatever is written.
+        // Cron emails any output, so a skipped run must be silent.
         string[] passing = ["job", "run", "reports/nightly", "--schedule", schedule];
         Assert.Equal(new ControlResult(0, "", ""), await Program.RunAsync([.. passing, "--", "false"]));
         ControlResult told = await Program.RunAsync([.. passing, "--verbose", "--", "false"]);
@@ -441,7 +443,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         using Process second = Program.Start(line);
         long session = (await group.Client.Locks.DescribeAsync("reports/nightly"))!.Holders.Single().SessionId;
         first.Kill();
-        // As it would by itself when nobody has kept it alive for long enough.
+        // End the session now instead of waiting for it to expire.
         using (HttpClient http = new())
             (await http.DeleteAsync($"{group.Address}/v1/sessions/{session}")).EnsureSuccessStatusCode();
         while (File.ReadAllLines(report).Length < 2)
@@ -460,7 +462,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_job_that_takes_too_long_is_told_to_stop_and_its_command_fails()
+    public async Task A_job_that_exceeds_its_time_limit_is_terminated_and_its_command_fails()
     {
         string[] line = ["job", "run", "reports/slow", "--schedule", "@daily", "--time-limit", "300ms", "--", "sleep", "600"];
         Assert.Equal(128 + 15, await Program.ExitCodeAsync(line));
@@ -476,7 +478,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_lease_outlives_the_program_that_has_taken_it()
+    public async Task A_lease_outlives_the_process_that_acquired_it()
     {
         ControlResult taken = await Program.AskAsync("lease", "acquire", "leases/a b", "--ttl", "5m", "--owner", "a test");
 
@@ -490,7 +492,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_policy_is_changed_as_a_file_and_refused_if_somebody_was_quicker()
+    public async Task A_policy_is_edited_as_a_file_and_a_stale_file_is_rejected()
     {
         string policy = FileOf("policy.json", """{ "enabled": false, "roles": [{ "name": "Käufer", "grants": [{ "permissions": ["read"], "prefix": "" }] }], "bindings": [] }""", Encoding.UTF8);
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
@@ -509,7 +511,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task Whoever_may_see_some_locks_alone_is_shown_those_and_told_what_is_left_out()
+    public async Task A_caller_with_partial_permissions_sees_the_permitted_locks_and_a_note_about_the_rest()
     {
         await using CoordinatorClient other = new(group.Address);
         LockHandle awaited = await other.Locks.AcquireAsync("rights/b");
@@ -547,7 +549,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(3)]
     [InlineData(300)]
-    public async Task An_import_that_may_not_write_all_names_what_it_may_not_and_writes_nothing(int settings)
+    public async Task An_import_with_a_forbidden_key_reports_that_key_and_writes_nothing(int settings)
     {
         string folder = $"allowed{settings}";
         string policy = FileOf("write.json", $$"""
@@ -574,7 +576,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_silo_of_the_first_release_which_knows_no_rights_shows_all()
+    public async Task All_prefixes_count_as_granted_on_a_first_release_server_without_access_control()
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
@@ -595,14 +597,14 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData("token", "ls")]
     [InlineData("holders")]
-    public async Task Without_a_quorum_it_says_so_and_does_not_doubt_the_address(params string[] words)
+    public async Task Without_a_quorum_the_error_reports_NoQuorum_and_does_not_blame_the_endpoint(params string[] words)
     {
         HttpMemoryGateway leaderless = new() { Querying = _ => Task.FromResult(new Coordinator.Contracts.QueryAnswer { Error = Coordinator.Contracts.ErrorCode.NoQuorum }) };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(leaderless);
 
         using CancellationTokenSource patience = new(ServedGroup.Patience);
         ControlResult refused;
-        // On a busy machine no answer may come within the second.
+        // On a busy machine, the response may not arrive within one second.
         do
             refused = await new ControlProgram(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
         while (!refused.Error.Contains("NoQuorum", StringComparison.Ordinal) && !patience.IsCancellationRequested);
@@ -613,7 +615,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_restored_cluster_grants_at_once_only_for_who_has_read_of_the_risk()
+    public async Task Ending_the_grace_period_of_a_restored_cluster_requires_acknowledging_the_risk()
     {
         ControlResult refused = await Program.AskAsync("end-hold-back");
         Assert.Equal(2, refused.Code);
@@ -622,7 +624,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_token_can_be_made_seen_and_ended()
+    public async Task An_access_token_can_be_created_listed_and_revoked()
     {
         ControlResult made = await Program.AskAsync("token", "create", "shop-api", "--member-of", "services", "--expires", "30d");
         Assert.Matches(@"^\S{20,}\n$", made.Output);
@@ -639,7 +641,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_command_outlives_its_token_if_the_file_has_the_next_one_and_otherwise_it_is_said_why_it_ends(bool isReplaced)
+    public async Task A_command_survives_token_revocation_if_the_file_has_a_new_token_and_otherwise_reports_the_reason(bool isReplaced)
     {
         const string Operator = "crd_operator-of-this-test";
         await using StateGateway state = new();
@@ -657,7 +659,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(HttpStatusCode.OK, (await AskAsOperatorAsync("DELETE", $"/v1/access/tokens/{id}")).Status);
         if (isReplaced)
         {
-            // The old connection is cut off meanwhile: where it isn't, this proves less.
+            // The server closes the old connection during this delay. If it is slower, the test only proves less.
             await Task.Delay(TimeSpan.FromSeconds(1));
             await File.WriteAllTextAsync(end, "");
         }
@@ -680,13 +682,13 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_measurement_asks_before_it_disturbs_others_and_leaves_nothing()
+    public async Task Bench_requires_confirmation_on_a_cluster_in_use_and_leaves_no_keys_behind()
     {
         await using LockHandle held = await group.Client.Locks.AcquireAsync("bench/other");
         Assert.Equal(2, (await Program.RunAsync("bench")).Code);
 
         List<BenchFigures> figures = await MeasureAsync(0.1);
-        // On a busy machine that may be too short for anything.
+        // On a busy machine, the first run may be too short to complete any operation.
         if (figures.Exists(one => one.Done == 0))
             figures = await MeasureAsync(2);
 
@@ -699,20 +701,20 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_shell_is_told_commands_and_names()
+    public async Task Shell_completion_suggests_commands_and_names()
     {
         await group.Client.Configuration.PutAsync("complete/colour", "green");
 
         Assert.Equal("import\n", (await Program.RunAsync("complete", "18", "coordctl config im")).Output);
         string names = "";
-        // A shell waits for a second at most: on a busy machine nothing is proposed then.
+        // Completion waits at most one second, so it can return nothing on a busy machine.
         for (int tries = 0; tries < 20 && names.Length == 0; tries++)
             names = (await Program.RunAsync("complete", "28", "coordctl config get complete")).Output;
         Assert.Equal("complete/colour\n", names);
     }
 
     [Fact]
-    public async Task A_name_that_bash_completes_is_an_argument_and_no_command()
+    public async Task Bash_completion_escapes_names_so_that_they_cannot_run_as_commands()
     {
         string script = FileOf("completion", (await Program.AskAsync("completion", "bash")).Output, new UTF8Encoding(false));
         using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", $$"""
@@ -728,7 +730,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData("GITHUB_ACTIONS", "true")]
     [InlineData("TF_BUILD", "True")]
-    public async Task A_table_in_a_pipe_is_plain_text_in_a_build_too(string name, string value)
+    public async Task A_piped_table_is_plain_text_even_in_a_CI_build(string name, string value)
     {
         await group.Client.Configuration.PutAsync("plain/a", "1");
         ControlProgram building = new(group.Address) { Variables = new Dictionary<string, string> { [name] = value } };
@@ -740,7 +742,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task Snapshots_and_certificates_are_told_to_programs_as_JSON()
+    public async Task Snapshot_and_certificate_commands_support_JSON_output()
     {
         string file = Path.Combine(_folder, "a.snapshot"), certificates = Path.Combine(_folder, "certificates");
 
@@ -754,7 +756,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_snapshot_that_no_silo_sends_ends_as_all_that_finds_none()
+    public async Task Snapshot_save_exits_with_the_unreachable_code_and_writes_no_file_if_no_server_responds()
     {
         string file = Path.Combine(_folder, "none.snapshot");
         Assert.Equal(3, await new ControlProgram("http://127.0.0.1:1").RunHereAsync("snapshot", "save", file, "--endpoint", "http://127.0.0.1:2"));
@@ -762,7 +764,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_mistake_is_answered_by_one_sentence_that_says_where_to_look()
+    public async Task A_usage_error_prints_one_line_that_points_to_the_help()
     {
         ControlResult refused = await Program.AskAsync("config", "import", "a.json");
 
@@ -773,12 +775,12 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_silo_can_be_called_as_it_is_told_where_to_listen()
+    public async Task Status_accepts_a_wildcard_listen_address_as_the_URL()
     {
         string listen = $"http://*:{new Uri(group.Address).Port}";
         using CancellationTokenSource patience = new(ServedGroup.Patience);
         ControlResult status;
-        // 1: it has answered, and nobody leads in this moment.
+        // Exit code 1 means that the server responded but the group has no leader at the moment.
         do
             status = await new ControlProgram("http://127.0.0.1:1").RunAsync("status", "--url", listen);
         while (status.Code == 1 && !patience.IsCancellationRequested);
@@ -794,7 +796,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserExecute);
     }
 
-    /// <returns>The revision at which each of the keys was "then". Now it is "now".</returns>
+    /// <summary>Sets each key to "then" and afterward to "now".</summary>
+    /// <returns>The revision at which every key had the value "then".</returns>
     private async Task<string> ChangeAsync(string last, string[] keys)
     {
         foreach (string key in keys)

@@ -5,25 +5,28 @@ using Coordinator.Tests.EndToEnd;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>coordctl, run as people and scripts run it, against the silo at <paramref name="address"/>.</summary>
+/// <summary>Runs coordctl against the server at <paramref name="address"/>, as users and scripts do.</summary>
 internal sealed class ControlProgram(string address)
 {
     public static string File { get; } = Path.Combine(SiloProcess.FolderOf("Coordinator.Control"), "coordctl.dll");
 
-    /// <summary>Where it is run; empty: where the tests are.</summary>
+    /// <summary>The working directory. If empty, the working directory of the tests is used.</summary>
     public string Folder { get; init; } = "";
 
-    /// <summary>Of its environment, besides the tests' own.</summary>
+    /// <summary>The environment variables to set in addition to those of the test process.</summary>
     public IReadOnlyDictionary<string, string> Variables { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>What runs the program.</summary>
+    /// <summary>The command line that launches coordctl.</summary>
     public IReadOnlyList<string> Launcher { get; init; } = ["dotnet"];
 
-    /// <summary>In this process, which is quicker; what it writes is lost.</summary>
+    /// <summary>Runs the command in this process, which is faster, without capturing its output.</summary>
     /// <returns>The exit code.</returns>
     public Task<int> RunHereAsync(params string[] words) => CommandTree.RunAsync([words[0], "--endpoint", address, .. words[1..]]);
 
-    /// <summary>In this process too. What writes bytes, or runs a program, is to be a process: see <see cref="RunAsync"/>.</summary>
+    /// <summary>
+    /// Runs the command in this process and captures its text output. Use <see cref="RunAsync"/> for commands that
+    /// write bytes or start a program.
+    /// </summary>
     public async Task<ControlResult> AskAsync(params string[] words)
     {
         using HeardConsole console = new();
@@ -31,7 +34,10 @@ internal sealed class ControlProgram(string address)
         return new ControlResult(code, console.Output, console.Error);
     }
 
-    /// <summary>As a process, for what runs a program: in this one, it would take what other tests start meanwhile for that program's children.</summary>
+    /// <summary>
+    /// Runs the command in its own process and returns the exit code. Use it for commands that start a program. In the
+    /// test process, coordctl would mistake the processes of other tests for that program's children.
+    /// </summary>
     public async Task<int> ExitCodeAsync(params string[] words) => (await RunAsync(words)).Code;
 
     public async Task<ControlResult> RunAsync(params string[] words)

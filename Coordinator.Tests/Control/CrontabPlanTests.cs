@@ -4,15 +4,20 @@ using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>What commands of crontabs decide, each by the group's state as it is then.</summary>
+/// <summary>
+/// Tests the decisions of crontab commands, each of which is based on the group's state at that moment.
+/// </summary>
 public sealed class CrontabPlanTests
 {
     private const long Second = 1_000;
     private const long Minute = 60 * Second;
 
-    /// <summary>Every five minutes three machines call, whose clocks differ by up to two; runs take up to six minutes, and machines die in them.</summary>
+    /// <summary>
+    /// Three machines, whose clocks differ by up to two minutes, call every five minutes. Runs take up to six minutes,
+    /// and machines sometimes die during a run.
+    /// </summary>
     [Fact]
-    public void Each_time_of_the_schedule_is_run_at_most_once_never_early_and_again_only_after_a_loss()
+    public void Each_scheduled_time_runs_at_most_once_never_early_and_is_repeated_only_after_a_loss()
     {
         const int Times = 3_000;
         Random random = new(11);
@@ -82,14 +87,14 @@ public sealed class CrontabPlanTests
     }
 
     [Fact]
-    public void Of_a_paused_job_only_the_run_is_started_that_was_asked_for()
+    public void A_paused_job_starts_only_a_manually_requested_run()
     {
         JobInfo job = new() { Paused = true, DueAfterUnixMs = Minute, Pending = new PendingRun { DueUnixMs = 2 * Minute, Attempt = 1, AskedFor = true } };
         Assert.Equal(new CrontabStep.Start(2 * Minute, 1, 0), CrontabPlan.Next(job, 5 * Minute, stays: false));
     }
 
     [Fact]
-    public void While_another_run_goes_on_it_waits_for_what_was_asked_for_and_for_what_is_not_due_yet()
+    public void During_another_run_the_command_waits_only_for_a_requested_run_or_a_time_that_is_not_yet_due()
     {
         JobRunInfo run = new() { DueUnixMs = 5 * Minute, StartedUnixMs = 5 * Minute, StartedAgoUs = 3 * Minute * 1_000 };
         JobInfo job = new() { DueAfterUnixMs = 5 * Minute, Run = run };
@@ -100,7 +105,7 @@ public sealed class CrontabPlanTests
     }
 
     [Fact]
-    public void A_run_that_kills_its_machine_does_not_go_through_all_of_them()
+    public void A_run_that_keeps_killing_its_machine_is_not_restarted_indefinitely()
     {
         JobInfo job = new() { DueAfterUnixMs = 5, Pending = new PendingRun { DueUnixMs = 5, Attempt = 6 } };
         job.Runs.Add([Past(RunOutcome.Lost), Past(RunOutcome.HandedOver), Past(RunOutcome.Failed), Past(RunOutcome.Lost), Past(RunOutcome.HandedOver)]);

@@ -6,7 +6,7 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>One crontab line on several machines, whose clocks differ: on the time of the test.</summary>
+/// <summary>Tests one crontab line on several machines with different clocks, on virtual time.</summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 public sealed class CrontabRunTests : IAsyncLifetime
 {
@@ -20,7 +20,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     private readonly List<string> _told = [];
     private readonly Lock _lock = new();
 
-    /// <summary>What the command does on a machine; by default it succeeds at once.</summary>
+    /// <summary>The command that a machine runs. By default, it succeeds immediately.</summary>
     private Func<JobRun, int, Task<CrontabResult>> Do { get; set; } = (_, _) => Task.FromResult(Succeeded);
 
     private static CrontabResult Succeeded => new(0, new RunResult { Outcome = RunOutcome.Succeeded });
@@ -30,7 +30,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     public async Task DisposeAsync() => await _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Three_machines_whose_clocks_differ_by_two_minutes_make_one_run_each_time()
+    public async Task Three_machines_with_two_minutes_of_clock_skew_run_each_scheduled_time_once()
     {
         const int Nights = 10;
         Random random = new(7);
@@ -39,7 +39,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         {
             DateTimeOffset due = Midnight + TimeSpan.FromHours(24 * night + 2);
             TimeSpan[] ahead = [.. machines.Select(_ => TimeSpan.FromSeconds(random.Next(-60, 61)))];
-            // Whoever is ahead calls first.
+            // The machine whose clock is furthest ahead calls first.
             int[] order = [.. Enumerable.Range(0, 3).OrderByDescending(i => ahead[i])];
             List<Task<int>> calls = [];
             foreach (int i in order)
@@ -60,7 +60,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task If_the_machine_dies_one_that_waits_starts_the_run_again_or_nobody_does(bool isAgain)
+    public async Task If_the_machine_dies_a_waiting_machine_restarts_the_run_only_if_configured(bool isAgain)
     {
         TaskCompletionSource<CrontabResult> never = new();
         Do = (run, _) => run.Attempt == 1 ? never.Task : Task.FromResult(Succeeded);
@@ -77,7 +77,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_command_that_fails_is_tried_again_and_its_last_exit_code_counts()
+    public async Task A_failed_command_is_retried_and_its_last_exit_code_is_returned()
     {
         Do = (run, failures) => Task.FromResult(
             new CrontabResult(7, new RunResult { Outcome = RunOutcome.Failed, Message = "exit code 7" }));
@@ -97,7 +97,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_signal_that_comes_while_a_retry_is_waited_for_leaves_the_commands_exit_code()
+    public async Task A_signal_during_the_retry_delay_returns_the_exit_code_of_the_command()
     {
         Do = (_, _) => Task.FromResult(new CrontabResult(7, new RunResult { Outcome = RunOutcome.Failed, RetryAfterUs = 60_000_000 }));
         using CancellationTokenSource signal = new();
@@ -110,7 +110,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_command_that_succeeds_while_the_cluster_is_away_is_not_run_again_by_a_machine_that_waits()
+    public async Task A_command_that_succeeds_during_a_cluster_outage_is_not_rerun_by_a_waiting_machine()
     {
         TaskCompletionSource<CrontabResult> end = new();
         Do = (_, _) => end.Task;
@@ -132,11 +132,11 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_first_word_that_may_or_may_not_have_come_to_the_cluster_is_said_again()
+    public async Task The_first_request_is_retried_if_its_outcome_is_unknown()
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         await (await machine.Locks.AcquireAsync("other")).ReleaseAsync();
-        // What is sent to the last silo is neither done nor refused for good.
+        // A request to the last remaining server neither completes nor fails permanently.
         _cluster.Crash(2);
         _cluster.Crash(3);
         Task<int> call = CallAsync(machine, "@daily");
@@ -149,7 +149,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_machine_with_an_old_schedule_is_told_so_and_can_put_it_back()
+    public async Task A_machine_with_an_outdated_schedule_is_rejected_and_can_restore_that_schedule()
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *"));
@@ -162,7 +162,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_paused_job_is_run_only_by_who_asks_for_it_now()
+    public async Task A_paused_job_runs_only_with_the_now_option()
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(0, await CallAsync(machine, "@hourly"));
@@ -177,7 +177,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_plain_lock_of_that_name_keeps_runs_out_and_a_missing_command_leaves_them_to_others()
+    public async Task A_plain_lock_with_the_job_name_blocks_runs_and_a_missing_command_leaves_the_run_to_others()
     {
         CoordinatorClient machine = _cluster.CreateClient("one"), old = _cluster.CreateClient("old");
         LockHandle held = await old.Locks.AcquireAsync(Job);
@@ -191,7 +191,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         Assert.Equal(["one", "old"], _runs.Select(run => run.Machine));
     }
 
-    /// <summary>As the program does, whose client ends with it.</summary>
+    /// <summary>Runs the crontab command and then disposes its client, as the coordctl process does on exit.</summary>
     private async Task<int> CallAndExitAsync(string machine, CrontabOptions options)
     {
         await using CoordinatorClient client = _cluster.CreateClient(machine);

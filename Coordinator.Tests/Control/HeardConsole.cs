@@ -2,7 +2,9 @@ using System.Text;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>What is written to the console by whoever made this and by all that he calls, and not by other tests meanwhile.</summary>
+/// <summary>
+/// Captures the console output of the current asynchronous flow, excluding the output of concurrent tests.
+/// </summary>
 internal sealed class HeardConsole : IDisposable
 {
     private static readonly AsyncLocal<HeardConsole?> Present = new();
@@ -24,7 +26,9 @@ internal sealed class HeardConsole : IDisposable
 
     public void Dispose() => Present.Value = null;
 
-    /// <summary>The console calls it for one thread at a time.</summary>
+    /// <summary>
+    /// Routes console output to the capture of the current flow. The console serializes calls to this writer.
+    /// </summary>
     private sealed class Divided(TextWriter console, Func<HeardConsole, TextWriter> part) : TextWriter
     {
         public override Encoding Encoding => console.Encoding;

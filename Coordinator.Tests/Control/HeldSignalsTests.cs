@@ -9,17 +9,20 @@ using Coordinator.Tests.Integrations;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>What is held while a command runs is held until all has ended that was told to stop.</summary>
+/// <summary>Tests that coordctl holds the lock until every process that it signaled to stop has exited.</summary>
 public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
-    /// <summary>Linux, and macOS as far as it can be tried on Linux.</summary>
+    /// <summary>The platforms to test: Linux, and the macOS code path as far as it can run on Linux.</summary>
     public static TheoryData<bool> Systems { get; } = [false, true];
 
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    /// <summary>On macOS it tells a command's processes by their group: so none of the tests' may be in it.</summary>
+    /// <summary>
+    /// Creates the coordctl runner. On macOS, coordctl identifies a command's processes by their process group, so it
+    /// must not share a group with the tests.
+    /// </summary>
     private ControlProgram Program(bool isMac)
     {
         if (!isMac)
@@ -31,10 +34,12 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
         return new ControlProgram(group.Address) { Launcher = ["setsid", "dotnet", "exec", "--runtimeconfig", file] };
     }
 
-    /// <summary>As a terminal tells all at once, and somebody presses its key again.</summary>
+    /// <summary>
+    /// Simulates a terminal that signals all processes at once, and a user who presses Ctrl-C repeatedly.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Systems))]
-    public async Task Whatever_takes_its_time_to_stop_keeps_the_lock_though_the_command_has_ended_and_is_told_again(bool isMac)
+    public async Task The_lock_is_held_until_a_slow_child_exits_even_after_the_command_ends_and_signals_repeat(bool isMac)
     {
         string started = Path.Combine(_folder, "started");
         using Process holder = Program(isMac).Start(
@@ -62,7 +67,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
 
     [Theory]
     [MemberData(nameof(Systems))]
-    public async Task A_command_that_leaves_something_running_of_itself_ends_and_lets_go(bool isMac)
+    public async Task A_command_that_exits_normally_releases_the_lock_even_if_it_leaves_a_background_process(bool isMac)
     {
         string started = Path.Combine(_folder, "left");
         ControlResult result = await Program(isMac).RunAsync(
@@ -76,7 +81,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
 
     [Theory]
     [MemberData(nameof(Systems))]
-    public async Task When_the_lock_is_lost_what_has_outlived_its_parent_is_killed_too(bool isMac)
+    public async Task Orphaned_child_processes_are_also_killed_when_the_lock_is_lost(bool isMac)
     {
         string started = Path.Combine(_folder, "orphan");
         using Process holder = Program(isMac).Start(
@@ -93,7 +98,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
 
     [Theory]
     [MemberData(nameof(Systems))]
-    public async Task What_ran_beside_it_before_is_neither_told_nor_waited_for(bool isMac)
+    public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
     {
         string started = Path.Combine(_folder, "beside");
         string[] command = [.. Program(isMac).Launcher.Except(["setsid"]), ControlProgram.File, "lock", "signals/c", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started];
@@ -114,7 +119,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     [Theory]
     [InlineData("start-again", JobRunOutcome.HandedOver)]
     [InlineData("give-up", JobRunOutcome.Stopped)]
-    public async Task The_run_of_a_machine_that_shuts_down_goes_to_another_one_as_if_it_were_lost(string ifLost, JobRunOutcome outcome)
+    public async Task The_run_of_a_machine_that_shuts_down_follows_the_lost_run_policy(string ifLost, JobRunOutcome outcome)
     {
         string started = Path.Combine(_folder, ifLost), job = $"signals/{ifLost}";
         using Process machine = Program(isMac: false).Start(
@@ -130,13 +135,16 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     }
 
     [Fact]
-    public async Task A_job_that_somebody_stops_while_its_time_is_over_too_is_not_tried_again()
+    public async Task A_job_that_is_signaled_after_its_time_limit_has_passed_is_not_retried()
     {
         for (int tries = 0; !await StopLateAsync($"limit{tries}"); tries++)
             Assert.InRange(tries, 0, 20);
     }
 
-    /// <returns>False: the time was over before the shell had said what it does about a signal.</returns>
+    /// <summary>Signals a job after its time limit has passed.</summary>
+    /// <returns>
+    /// <see langword="false"/> if the time limit passed before the shell installed its signal handler.
+    /// </returns>
     private async Task<bool> StopLateAsync(string name)
     {
         string job = $"signals/{name}", told = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");

@@ -6,18 +6,18 @@ using Coordinator.Tests.Raft;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>What docs/moving.md shows does what it says.</summary>
+/// <summary>Checks that the examples in docs/moving.md behave as the page describes.</summary>
 public sealed partial class MovingPageTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     [Fact]
-    public async Task All_calls_and_commands_of_the_page_work()
+    public async Task All_calls_and_commands_on_the_page_succeed()
     {
         await PageExamples.MovingAsync(group.Client);
 
         string folder = Directory.CreateTempSubdirectory("moving-").FullName;
         await File.WriteAllTextAsync(Path.Combine(folder, "exported.json"), """{ "Shop": { "Currency": "EUR" } }""");
         long revision = (await group.Client.Configuration.PutAsync("app/size", "11")).Revision;
-        // The job is done, and nobody does it again.
+        // The job has run, and its minimum hold time prevents a second run.
         Assert.Null(await group.Client.Locks.TryAcquireAsync("jobs/nightly"));
         string[] commands = [.. Command().Matches(ProjectFiles.Read("docs/moving.md")).Select(match => match.Groups[1].Value)];
         Assert.InRange(commands.Length, 10, 50);

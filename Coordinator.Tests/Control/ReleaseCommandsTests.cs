@@ -3,7 +3,7 @@ using Coordinator.Tests.Integrations;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>Settings that are released at a shell.</summary>
+/// <summary>Tests the coordctl commands for settings rollouts.</summary>
 [Trait("Category", "Long")]
 public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
@@ -14,7 +14,7 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Settings_are_released_to_a_label_published_and_dropped()
+    public async Task Settings_can_be_rolled_out_to_a_label_published_and_dropped()
     {
         await group.Client.Configuration.PutAsync("shell/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shell", group.Address, "canary", max: 10);
@@ -33,13 +33,13 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal("Nothing is changed: the settings are so already.\n", (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
         using CancellationTokenSource patience = new(ServedGroup.Patience);
         string instances;
-        // A new leader knows of an instance only when that has reported again.
+        // A new leader learns about an instance only when the instance reports again.
         do
             instances = (await RunAsync("config", "instances", "shell/")).Output;
         while (!instances.Contains("canary", StringComparison.Ordinal) && !patience.IsCancellationRequested);
         Assert.Contains("canary", instances, StringComparison.Ordinal);
 
-        // A script whose release has changed nothing takes back nobody else's.
+        // A script whose own rollout changed nothing must not drop another rollout.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
         string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
         Assert.EndsWith("It was live for all; set back: shell/Shop/Items\n", (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
@@ -52,7 +52,7 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(1, await Program.RunHereAsync("config", "drop", "none/"));
     }
 
-    /// <summary>With time enough for a busy machine.</summary>
+    /// <summary>Runs coordctl with a timeout that is long enough for a busy machine.</summary>
     private Task<ControlResult> RunAsync(params string[] words) => Program.RunAsync([.. words, "--timeout", "60s"]);
 
     private string FileOf(string items)

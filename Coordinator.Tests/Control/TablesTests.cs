@@ -9,14 +9,14 @@ namespace Coordinator.Tests.Control;
 public sealed class TablesTests
 {
     [Fact]
-    public void JSON_loses_no_character_where_the_output_has_a_code_page()
+    public void JSON_output_escapes_characters_that_the_output_encoding_cannot_represent()
     {
         Assert.Equal("\\u20AC", Output.EncoderFor(Encoding.Latin1).Encode("€"));
         Assert.Equal(JavaScriptEncoder.UnsafeRelaxedJsonEscaping, Output.EncoderFor(Encoding.UTF8));
     }
 
     [Fact]
-    public void A_name_cannot_give_orders_to_the_terminal() =>
+    public void Control_characters_in_a_name_cannot_inject_terminal_commands() =>
         Assert.Equal("a\uFFFD[2Jb⏎", Output.Printable("a\u001b[2Jb\n"));
 
     [Theory]
@@ -25,11 +25,11 @@ public sealed class TablesTests
     [InlineData(
         """{"warnings":[{"code":"OldSnapshot","detail":"own"}],"silos":[{"silo":"a","warnings":[{"code":"OldSnapshot","detail":"own"}]},{"silo":"b","warnings":[{"code":"DiskNearlyFull","detail":"1 GiB"}]}]}""",
         "a: OldSnapshot: own", "b: DiskNearlyFull: 1 GiB")]
-    public void Each_warning_of_each_silo_is_told_once(string status, params string[] lines) =>
+    public void Each_warning_of_each_server_is_shown_once(string status, params string[] lines) =>
         Assert.Equal(lines, SiloTable.WarningsOf(JsonNode.Parse(status)!.AsObject()));
 
     [Fact]
-    public void At_a_hundred_columns_who_holds_what_has_one_line_each()
+    public void At_100_columns_each_holder_fits_on_one_line()
     {
         using StringWriter written = new();
         IAnsiConsole terminal = AnsiConsole.Create(new AnsiConsoleSettings { Ansi = AnsiSupport.No, Out = new AnsiConsoleOutput(written) });
@@ -44,14 +44,14 @@ public sealed class TablesTests
         terminal.Write(Output.TableOf(columns, Output.Cut(columns, rows, terminal.Profile.Width)));
 
         string[] lines = written.ToString().TrimEnd().Split('\n');
-        // Three borders and the titles.
+        // Three border lines and the header line.
         Assert.Equal(rows.Length + 4, lines.Length);
         Assert.All(lines, line => Assert.InRange(line.TrimEnd().Length, 0, 100));
         Assert.All(["orders/42", "worker-3/", "1797832120470007", "tenants/c", "2026-12"], cell => Assert.Contains(cell, written.ToString(), StringComparison.Ordinal));
     }
 
     [Fact]
-    public void In_a_narrow_terminal_the_widest_column_is_folded_and_the_others_stay_whole()
+    public void In_a_narrow_terminal_only_the_widest_column_wraps()
     {
         using StringWriter written = new();
         IAnsiConsole terminal = AnsiConsole.Create(new AnsiConsoleSettings { Ansi = AnsiSupport.No, Out = new AnsiConsoleOutput(written) });

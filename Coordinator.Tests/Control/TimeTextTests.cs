@@ -2,12 +2,12 @@ using Coordinator.Control;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>Times as people type them, and as they are told which one was taken.</summary>
+/// <summary>Tests parsing the times that users type, and the text that shows how a time was interpreted.</summary>
 public sealed class TimeTextTests
 {
     private static readonly TimeZoneInfo Berlin = TimeZoneInfo.FindSystemTimeZoneById("Europe/Berlin");
 
-    /// <summary>In Berlin it is three in the morning.</summary>
+    /// <summary>The current time, which is 03:00 in Berlin.</summary>
     private static readonly DateTimeOffset Now = new(2026, 12, 22, 2, 0, 0, TimeSpan.Zero);
 
     [Theory]
@@ -28,7 +28,7 @@ public sealed class TimeTextTests
     [InlineData("yesterday", "2026-12-21 00:00:00 +01:00")]
     [InlineData("1h ago", "2026-12-22 02:00:00 +01:00")]
     [InlineData("now", "2026-12-22 03:00:00 +01:00")]
-    public void Without_a_time_zone_it_is_the_machines(string text, string taken)
+    public void A_time_without_a_zone_uses_the_local_time_zone(string text, string taken)
     {
         ReadTime time = TimeText.Parse(text, Now, Berlin);
         Assert.Equal($"{taken} (this machine's time zone, Europe/Berlin)", time.ToString());
@@ -41,10 +41,10 @@ public sealed class TimeTextTests
     [InlineData("2026-12-20 14:00 -0530", "2026-12-20 14:00:00 -05:30")]
     [InlineData("2026-12-20 14:00 UTC+2", "2026-12-20 14:00:00 +02:00")]
     [InlineData("2026-12-20 14:00 America/New_York", "2026-12-20 14:00:00 -05:00 (America/New_York)")]
-    // There it is still the day before.
+    // In New York it is still the previous day.
     [InlineData("22:00 America/New_York", "2026-12-20 22:00:00 -05:00 (America/New_York)")]
     [InlineData("01:30Z", "2026-12-22 01:30:00 +00:00")]
-    public void A_time_zone_that_is_said_counts(string text, string taken) =>
+    public void An_explicit_time_zone_is_honored(string text, string taken) =>
         Assert.Equal(taken, TimeText.Parse(text, Now, Berlin).ToString());
 
     [Theory]
@@ -54,6 +54,6 @@ public sealed class TimeTextTests
     [InlineData("", "is no time: write")]
     [InlineData("2026-03-29 02:30", "There was no 2026-03-29 02:30 in Europe/Berlin")]
     [InlineData("2026-10-25 02:30", "write \"2026-10-25 02:30:00 +02:00\" or \"2026-10-25 02:30:00 +01:00\"")]
-    public void What_is_none_or_two_is_told_with_what_to_write(string text, string told) =>
+    public void An_invalid_or_ambiguous_time_is_rejected_with_guidance(string text, string told) =>
         Assert.Contains(told, Assert.Throws<FormatException>(() => TimeText.Parse(text, Now, Berlin)).Message, StringComparison.Ordinal);
 }

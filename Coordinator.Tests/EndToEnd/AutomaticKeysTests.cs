@@ -13,7 +13,7 @@ using Orleans.Hosting;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Servers that have a non-loopback Orleans endpoint and no security options.</summary>
+/// <summary>Tests servers that have a non-loopback Orleans endpoint and no security options.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]

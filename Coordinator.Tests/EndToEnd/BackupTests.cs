@@ -6,7 +6,9 @@ using Coordinator.Tests.Control;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>What an operator types: a silo saved, restored, and rebuilt of what was left, each by the program itself.</summary>
+/// <summary>
+/// Tests the operator commands that save, restore and rebuild a server, by running the real executable.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -15,7 +17,7 @@ public sealed class BackupTests
     private static readonly HttpClient Http = new();
 
     [Fact]
-    public async Task A_silo_is_saved_and_another_is_made_of_the_file()
+    public async Task A_server_can_be_saved_and_a_new_server_restored_from_the_file()
     {
         using SiloHome before = new();
         string file = Path.Combine(before.Folder, "group.snapshot");
@@ -39,14 +41,14 @@ public sealed class BackupTests
         Assert.Equal("blue", await Http.GetStringAsync(new Uri(after.Address, "/v1/config/app/colour")));
         await restored.StopAsync();
 
-        // Not a second time: what the first start has made would be lost.
+        // A second restore must fail, because it would overwrite the data of the first start.
         await using SiloProcess twice = SiloProcess.Start(after, "--restore", file);
         Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
         Assert.Contains("start without --restore", twice.Output, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task All_groups_are_saved_restored_and_rebuilt_at_once()
+    public async Task All_groups_can_be_saved_restored_and_rebuilt_together()
     {
         using SiloHome before = new();
         string folder = Path.Combine(before.Folder, "all");
@@ -93,7 +95,7 @@ public sealed class BackupTests
     }
 
     [Fact]
-    public async Task A_damaged_file_is_refused_by_name_and_makes_no_group()
+    public async Task A_corrupt_snapshot_file_is_rejected_with_the_reason_and_creates_no_group()
     {
         using SiloHome home = new();
         string file = Path.Combine(home.Folder, "group.snapshot");
@@ -107,7 +109,7 @@ public sealed class BackupTests
     }
 
     [Fact]
-    public async Task A_stopped_silo_that_lost_two_of_its_peers_is_rebuilt_from_its_data_folder()
+    public async Task A_stopped_server_that_lost_two_of_its_peers_is_rebuilt_from_its_data_directory()
     {
         using SiloHome home = new();
         await using (SiloProcess silo = SiloProcess.Start(home))
@@ -153,10 +155,11 @@ public sealed class BackupTests
     [InlineData("recover", "plan", "--data", "a", "--all", "--group", "1")]
     [InlineData("recover", "plan", "--data")]
     [InlineData("recover", "rebuild")]
-    public async Task What_is_not_understood_is_answered_with_what_there_is(params string[] words) =>
+    public async Task Invalid_arguments_print_the_usage(params string[] words) =>
         Assert.Contains("snapshot save FILE", await RunAsync(ExitCode.BadOptions, words), StringComparison.Ordinal);
 
-    // As a lost disk would, for two of the three. The silo has stopped: its PostgreSQL is started for this alone.
+    // Deletes two of the three peers, as a lost disk would. The server is stopped, so its PostgreSQL is started just
+    // for this.
     private static async Task LosePeersAsync(SiloHome home)
     {
         using PrivatePostgres postgres = PrivateServer.Of(home);

@@ -6,7 +6,9 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The real client and plain HTTP against a real silo, with something killed in the middle.</summary>
+/// <summary>
+/// Tests the real client and plain HTTP against a real server while clients, databases or backends are killed.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -15,7 +17,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     private static readonly HttpClient Http = new();
 
     [Fact]
-    public async Task A_session_of_a_dead_client_expires_and_its_lock_goes_to_the_next_in_line()
+    public async Task The_session_of_a_dead_client_expires_and_its_lock_goes_to_the_next_waiter()
     {
         SiloHome home = running.Home;
         HttpResponseMessage granted;
@@ -25,7 +27,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
             granted = await Http.PostAsJsonAsync(
                 new Uri(home.Address, "/v1/locks/a/b/acquire"), new { sessionId = session["sessionId"]!.GetValue<string>() });
         }
-        // On a busy machine the session may be over before it has the lock.
+        // On a busy machine, the session may expire before it acquires the lock.
         while (granted.StatusCode == HttpStatusCode.NotFound);
         Assert.Equal(HttpStatusCode.OK, granted.StatusCode);
         long token = (await granted.Content.ReadFromJsonAsync<JsonNode>())!["token"]!.GetValue<long>();
@@ -37,7 +39,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     }
 
     [Fact]
-    public async Task A_caller_who_hangs_up_while_he_waits_leaves_no_place_in_line()
+    public async Task A_caller_that_disconnects_while_waiting_is_removed_from_the_queue()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient holder = ClientOf(home);
@@ -56,7 +58,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     }
 
     [Fact]
-    public async Task A_database_that_is_killed_under_load_loses_no_acknowledged_write_and_the_peers_come_back()
+    public async Task Killing_the_database_under_load_loses_no_acknowledged_write_and_the_peers_recover()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
@@ -65,7 +67,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
             using var stopping = new CancellationTokenSource();
             Task<int> writing = WriteUntilAsync(client, $"round/{round}", stopping.Token);
             await UntilAsync(async () => await client.Configuration.GetAsync($"round/{round}") is not null);
-            // For a moment backends go on without the one that was killed before.
+            // The backends of the previously killed postmaster keep running for a moment.
             await UntilAsync(() => Task.FromResult(home.FindPostmaster() is not null));
             using Postmaster postmaster = home.FindPostmaster()!;
             UnixSignals.Send(postmaster.Pid, UnixSignal.Kill);
@@ -83,7 +85,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     }
 
     [Fact]
-    public async Task Backends_that_are_terminated_under_load_cost_no_acknowledged_write()
+    public async Task Terminating_backends_under_load_loses_no_acknowledged_write()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
@@ -106,7 +108,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     }
 
     [Fact]
-    public async Task Backends_that_stand_still_past_the_watchdog_make_requests_wait_and_cost_no_acknowledged_write()
+    public async Task Backends_paused_past_the_watchdog_timeout_delay_requests_but_lose_no_acknowledged_write()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
@@ -120,7 +122,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
             UnixSignals.Send(backend, UnixSignal.Stop);
         try
         {
-            // The watchdog closes the sockets; a backend that stopped in the middle of a write may hold its row's lock.
+            // The watchdog closes the sockets. A backend that was paused during a write may still hold its row lock.
             await running.Process.WroteAsync("activates again", before + 1);
         }
         finally
@@ -135,7 +137,9 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         await AssertKeptAsync(client, "still", acknowledged);
     }
 
-    /// <summary>The last acknowledged write is there, or the one that was under way after it.</summary>
+    /// <summary>
+    /// Asserts that the key has the last acknowledged value, or the value of the next write, which was in flight.
+    /// </summary>
     private static async Task AssertKeptAsync(CoordinatorClient client, string key, int acknowledged)
     {
         ConfigEntry entry = (await client.Configuration.GetAsync(key))!;
@@ -158,7 +162,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         RequestTimeout = TimeSpan.FromSeconds(60),
     });
 
-    /// <summary>The last value that was acknowledged; each write is one more than the one before.</summary>
+    /// <summary>Writes increasing values until canceled, and returns the last acknowledged value.</summary>
     private static async Task<int> WriteUntilAsync(CoordinatorClient client, string key, CancellationToken stopping)
     {
         int value = 0;

@@ -4,8 +4,8 @@ using Coordinator.Installation.Operator;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Three silos of the cluster host that are open at first: no TLS, no rights, and a secret that has to be replaced. Each round restarts
-/// one silo after the other with other options, as encryption.md and access.md say.
+/// Three servers of the cluster host that start unsecured, with no TLS, no access control and a secret that must be
+/// rotated. Each round performs a rolling restart with new options, as encryption.md and access.md describe.
 /// </summary>
 internal sealed class ClosingCluster : IAsyncDisposable
 {
@@ -20,14 +20,17 @@ internal sealed class ClosingCluster : IAsyncDisposable
         File.WriteAllText(FileOf("next"), "a secret that nobody has told\n");
     }
 
-    /// <summary>What clients and silos trust.</summary>
+    /// <summary>The file with the certificate authorities that clients and servers trust.</summary>
     public string Authority => FileOf("trusted.pem");
 
     private string Certificate => FileOf("silo.pem");
 
     public string[] Urls(string scheme) => _silos.Urls(scheme);
 
-    /// <summary>A new authority, and a certificate that it signs. Clients and silos trust the former authority too until <see cref="ForgetFormerAuthority"/>.</summary>
+    /// <summary>
+    /// Creates a new certificate authority and a certificate signed by it. Clients and servers also trust the previous
+    /// authority until <see cref="ForgetFormerAuthority"/> is called.
+    /// </summary>
     public async Task MakeCertificateAsync()
     {
         string folder = FileOf($"authority-{++_authorities}");
@@ -41,12 +44,12 @@ internal sealed class ClosingCluster : IAsyncDisposable
     public void ForgetFormerAuthority() =>
         Replace(Authority, File.ReadAllText(Path.Combine(FileOf($"authority-{_authorities}"), CertificatesCommand.Authority)));
 
-    /// <summary>All at once, open to everybody.</summary>
+    /// <summary>Starts all servers at once, without TLS or authentication.</summary>
     public Task StartAsync() => _silos.StartAsync("ws", OptionsOfSecrets("former"));
 
     /// <inheritdoc cref="SecuredSilos.RestartInTurnAsync"/>
     public Task RestartInTurnAsync(ClosingRound round, Func<int, Task> afterEach) => _silos.RestartInTurnAsync(
-        // Until the second round each silo tells clients, and calls the others, as before.
+        // Until the second round, each server advertises and connects to plaintext addresses as before.
         round == ClosingRound.AcceptBoth ? "ws" : "wss",
         round switch
         {
@@ -75,7 +78,7 @@ internal sealed class ClosingCluster : IAsyncDisposable
 
     private string FileOf(string name) => Path.Combine(_folder, name);
 
-    /// <summary>Whole, as whoever replaces a file that is read all the time has to.</summary>
+    /// <summary>Replaces a file atomically, because the servers can read it at any time.</summary>
     private static void Replace(string file, string text)
     {
         File.WriteAllText(file + ".new", text);
@@ -85,12 +88,12 @@ internal sealed class ClosingCluster : IAsyncDisposable
 
 internal enum ClosingRound
 {
-    /// <summary>TLS and plain connections, the former secret and the next.</summary>
+    /// <summary>Servers accept TLS and plaintext connections, and both the old and the new secret.</summary>
     AcceptBoth,
 
-    /// <summary>Silos call each other with TLS, and prove the next secret.</summary>
+    /// <summary>Servers connect to each other with TLS and authenticate with the new secret.</summary>
     UseTheNew,
 
-    /// <summary>Nobody is served without TLS and a token, and no silo with the former secret.</summary>
+    /// <summary>Servers reject clients without TLS or a token, and servers with the old secret.</summary>
     RefuseTheFormer,
 }

@@ -11,8 +11,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A cluster that was open to everybody gets TLS, rights, another certificate of another authority and another secret, in nine restarts
-/// under load: no request fails. COORDINATOR_CLOSING runs it (scripts/closing-run does).
+/// Secures an open cluster in nine restarts under load, without a failed request. The cluster gets TLS, access control,
+/// a certificate from a new authority and a new secret. The test runs only if COORDINATOR_CLOSING is set
+/// (scripts/closing-run sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -22,7 +23,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [LongRunFact("COORDINATOR_CLOSING", "scripts/closing-run")]
-    public async Task An_open_cluster_gets_TLS_rights_and_another_secret_and_no_request_fails()
+    public async Task An_open_cluster_gets_TLS_access_control_and_a_new_secret_without_a_failed_request()
     {
         await using ClosingCluster cluster = new();
         await cluster.MakeCertificateAsync();
@@ -35,7 +36,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
             await AssertNothingFailedAsync(open);
         }
 
-        // Clients move to TLS, and show who they are, before anybody asks.
+        // Clients switch to TLS and present their tokens before authentication is required.
         await cluster.AdministerAsync(HttpMethod.Put, "/v1/access", Policy(enabled: false));
         string token = (await cluster.AdministerAsync(HttpMethod.Post, "/v1/access/tokens", new { identity = "shop", groups = (string[])["services"] }))
             .GetProperty("token").GetString()!;
@@ -43,7 +44,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
         await closed.StartAsync();
         await closed.ProgressAsync();
         JsonElement sessions = await cluster.AdministerAsync(HttpMethod.Get, "/v1/sessions");
-        output.WriteLine($"{sessions.GetProperty("sessions").GetArrayLength()} sessions when rights begin to count");
+        output.WriteLine($"{sessions.GetProperty("sessions").GetArrayLength()} sessions exist when access control is enabled");
         await cluster.AdministerAsync(HttpMethod.Put, "/v1/access", Policy(enabled: true));
         await closed.ProgressAsync();
 
@@ -76,7 +77,9 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
         Assert.Equal(0, load.Failed);
     }
 
-    /// <summary>By the new authority's certificate alone, and with a token.</summary>
+    /// <summary>
+    /// Asserts that the cluster serves only clients that have a token and use TLS with the new authority's certificate.
+    /// </summary>
     private static async Task AssertClosedAsync(ClosingCluster cluster, string token)
     {
         await using (CoordinatorClient client = ClientOf(cluster, "https", token))

@@ -3,7 +3,7 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>scripts/cluster, with one silo, since it is the script that is tried here.</summary>
+/// <summary>Tests scripts/cluster. One server is enough, because the script is the subject of the test.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -17,7 +17,7 @@ public sealed class ClusterScriptTests : IDisposable
     public void Dispose() => _home.Dispose();
 
     [Fact]
-    public async Task It_starts_kills_starts_again_and_stops_what_it_has_started()
+    public async Task The_script_starts_kills_restarts_and_stops_its_servers()
     {
         (int code, string up) = await RunAsync("up", "1");
         Assert.Equal(0, code);

@@ -6,7 +6,7 @@ using Npgsql;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Peers of a running cluster are replaced, added and removed while a client writes, which notices none of it.
+/// Tests that replace, add and remove peers of a running cluster while a client writes without errors.
 /// </summary>
 public sealed partial class ClusterTests
 {
@@ -15,7 +15,7 @@ public sealed partial class ClusterTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_database_that_is_deleted_for_good_is_made_up_for_by_one_command()
+    public async Task A_permanently_deleted_database_is_replaced_with_one_command()
     {
         await using CoordinatorClient client = cluster.Client();
         await using var writing = new Writing(client, _ledger, _gaps);
@@ -29,7 +29,7 @@ public sealed partial class ClusterTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Three_silos_become_five_that_survive_two_and_three_again()
+    public async Task A_cluster_grows_from_three_servers_to_five_survives_two_failures_and_shrinks_again()
     {
         await using CoordinatorClient client = cluster.Client();
         await using var writing = new Writing(client, _ledger, _gaps);
@@ -48,7 +48,7 @@ public sealed partial class ClusterTests
         await cluster.AwaitVotersAsync(3, 1, "a", "b", "c");
         foreach (int silo in (int[])[3, 4])
         {
-            await RunningCluster.UntilAsync(async () => await StoredAsync(silo) == 0, $"silo {silo} has forgotten its peer");
+            await RunningCluster.UntilAsync(async () => await StoredAsync(silo) == 0, $"server {silo} has deleted its peer");
             await using CoordinatorClient through = cluster.Client(silo);
             await through.Configuration.PutAsync("through", RunningCluster.IdOf(silo));
         }
@@ -66,7 +66,7 @@ public sealed partial class ClusterTests
 
     private async Task CheckAsync()
     {
-        Output.WriteLine($"{_ledger.Writes} writes, at most {_gaps.Longest.TotalMilliseconds:F0} ms without one");
+        Output.WriteLine($"{_ledger.Writes} writes, longest gap {_gaps.Longest.TotalMilliseconds:F0} ms");
         foreach (int silo in cluster.Everyone)
         {
             await using CoordinatorClient direct = cluster.Client(silo);
@@ -81,7 +81,9 @@ public sealed partial class ClusterTests
         Assert.Empty(_ledger.Violations);
     }
 
-    /// <summary>A client's writers. Invariant: each write is asked for once, and an error ends the test.</summary>
+    /// <summary>
+    /// The background writers of a client. Invariant: each write is requested once, and any error fails the test.
+    /// </summary>
     private sealed class Writing : IAsyncDisposable
     {
         private readonly CancellationTokenSource _stopping = new();
@@ -113,7 +115,7 @@ public sealed partial class ClusterTests
                     key, value.ToString(CultureInfo.InvariantCulture), cancellationToken: CancellationToken.None);
                 ledger.Acknowledge(key, value);
                 gaps.Acknowledged();
-                // A person's pace: what is tested is the change of peers, on a machine that others use too.
+                // Write slowly. The test is about membership changes, and the machine is shared.
                 await Task.Delay(5);
             }
         }

@@ -7,7 +7,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// One cluster from one test to the next: each leaves the silos a, b and c with a peer each that runs, perhaps beside other silos.
+/// Tests that share one cluster. Each test must leave servers a, b and c with one running peer each. It may leave
+/// additional servers.
 /// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Processes")]
@@ -19,11 +20,11 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
     protected override string LossesVariable => "COORDINATOR_CLUSTER_KILLS";
 
     [Fact]
-    public async Task Three_empty_databases_become_one_cluster() =>
+    public async Task Three_empty_databases_bootstrap_one_cluster() =>
         Assert.Single((await Task.WhenAll(RunningCluster.All.Select(ClusterIdAsync))).Distinct());
 
     [Fact]
-    public async Task Who_waits_for_a_lock_through_one_silo_gets_it_when_it_is_released_through_another()
+    public async Task A_waiter_on_one_server_gets_a_lock_that_is_released_through_another_server()
     {
         await using CoordinatorClient first = cluster.Client(0);
         await using CoordinatorClient second = cluster.Client(1);
@@ -43,10 +44,10 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_leader_that_is_told_to_stop_hands_over_first()
+    public async Task A_leader_that_shuts_down_gracefully_transfers_leadership_first()
     {
         long terms = 0;
-        // Where the machine stands still for a second, the others elect once more.
+        // If the machine stalls for a second, the other servers hold an extra election, so retry.
         for (int run = 0; run < 3 && terms != 1; run++)
         {
             int leader = await cluster.LeaderAsync();
@@ -63,7 +64,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_PostgreSQL_that_is_killed_costs_one_peer_for_a_while_and_the_others_go_on()
+    public async Task Killing_one_PostgreSQL_affects_one_peer_temporarily_and_the_others_keep_serving()
     {
         int leader = await cluster.LeaderAsync();
         await using CoordinatorClient client = cluster.Client();
@@ -78,7 +79,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Another_process_with_a_live_silos_id_is_refused_and_ends()
+    public async Task A_second_process_with_the_id_of_a_live_server_is_rejected_and_exits()
     {
         using SiloHome home = new();
         await using SiloProcess second = await cluster.StartAsAsync(1, home, "a secret that only this test knows");
@@ -89,7 +90,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_silo_with_another_secret_is_refused_by_all_and_serves_nothing()
+    public async Task A_server_with_the_wrong_secret_is_rejected_by_all_servers_and_never_becomes_ready()
     {
         using SiloHome home = new();
         await using SiloProcess stranger = await cluster.StartAsAsync(0, home, "a secret that is not the cluster's");

@@ -4,13 +4,13 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The client's configuration members against a real silo.</summary>
+/// <summary>Tests the client's configuration API against a real server.</summary>
 [Collection(RunningSiloCollection.Name)]
 [Trait("Category", "Processes")]
 public sealed class ConfigurationTests(RunningSilo running)
 {
     [Fact]
-    public async Task Settings_with_conditions_history_and_transactions_are_what_the_documentation_says()
+    public async Task Conditions_history_and_transactions_behave_as_documented()
     {
         await using CoordinatorClient client = new(running.Home.Address.ToString());
         CoordinatorConfiguration configuration = client.Configuration;
@@ -112,7 +112,7 @@ public sealed class ConfigurationTests(RunningSilo running)
 
     private static async Task PagesAsync(CoordinatorConfiguration configuration)
     {
-        // Three pages by bytes.
+        // The byte limit splits these values into three pages.
         for (int i = 0; i < 5; i++)
             await configuration.PutAsync($"p/{i}", new byte[500 * 1024]);
         List<ConfigEntry> listed = [];

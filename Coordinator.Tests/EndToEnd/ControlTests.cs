@@ -5,7 +5,7 @@ using Coordinator.Tests.Control;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The command line, run as people and scripts run it.</summary>
+/// <summary>Tests coordctl as a process, as users and scripts run it.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -26,7 +26,7 @@ public sealed class ControlTests : IDisposable
     }
 
     [Fact]
-    public async Task It_reads_and_changes_settings_and_runs_commands_under_a_lock()
+    public async Task Coordctl_reads_and_changes_settings_and_runs_commands_under_a_lock()
     {
         await using SiloProcess silo = SiloProcess.Start(_home);
         await silo.ReadyAsync();
@@ -41,7 +41,7 @@ public sealed class ControlTests : IDisposable
         Assert.Equal(7, (await Program.RunAsync("lock", "a", "--", "sh", "-c", "test $COORDINATOR_NAME = a -a $COORDINATOR_FENCING_TOKEN -gt 0 &&\nexit 7")).Code);
         const string HasFloor = "test $COORDINATOR_FENCING_FLOOR -gt 0 -a $COORDINATOR_FENCING_FLOOR -le $COORDINATOR_FENCING_TOKEN";
         Assert.Equal(0, (await Program.RunAsync("lock", "a", "--limit", "3", "--", "sh", "-c", HasFloor)).Code);
-        // A broken pipe ends commands here as it does elsewhere.
+        // The command must not inherit an ignored SIGPIPE, so a broken pipe ends it as usual.
         Assert.Equal(0, (await Program.RunAsync("lock", "a", "--", "grep", "SigIgn:.*0...$", "/proc/self/status")).Code);
         Assert.Equal(127, (await Program.RunAsync("lock", "a", "--", "no-such-program")).Code);
         Assert.Equal(125, (await Program.RunAsync("lock", "a")).Code);
@@ -52,7 +52,7 @@ public sealed class ControlTests : IDisposable
         Assert.Equal(124, (await Program.RunAsync("lock", "b", "--wait", "0", "--", "true")).Code);
         while (!IsAsleep())
             await Task.Delay(10);
-        // The command and what it runs are told; coordctl ends after them.
+        // The command and its children receive the signal, and coordctl exits after them.
         UnixSignals.Send(holder.Id, UnixSignal.Terminate);
         await holder.WaitForExitAsync();
         Assert.Equal(128 + (int)UnixSignal.Terminate, holder.ExitCode);
@@ -61,7 +61,7 @@ public sealed class ControlTests : IDisposable
     }
 
     [Fact]
-    public async Task Commands_under_one_lock_never_run_at_once_also_when_their_holders_are_killed()
+    public async Task Commands_under_one_lock_never_overlap_even_if_their_holders_are_killed()
     {
         await using SiloProcess silo = SiloProcess.Start(_home);
         await silo.ReadyAsync();
@@ -80,7 +80,7 @@ public sealed class ControlTests : IDisposable
             holder.Dispose();
         }
 
-        // Tokens only grow: whoever wrote after the next one had begun would stand out.
+        // Tokens only increase, so a command that wrote after its successor started would break the order.
         long[] tokens = [.. Lines(log).Select(line => long.Parse(line.Split(' ')[0], CultureInfo.InvariantCulture))];
         Assert.Equal(tokens.Order(), tokens);
         Assert.Equal(Commands, tokens.Distinct().Count());
@@ -94,7 +94,7 @@ public sealed class ControlTests : IDisposable
         }
         catch (IOException)
         {
-            return false; // Another test's, which has just ended.
+            return false; // The process belonged to another test and has just exited.
         }
     });
 

@@ -4,7 +4,7 @@ using Medallion.Threading;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Each form in which DistributedLock's interfaces acquire something, against a real silo.</summary>
+/// <summary>Tests every way to acquire through the DistributedLock interfaces, against a real server.</summary>
 [Collection(RunningSiloCollection.Name)]
 [Trait("Category", "Processes")]
 public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
@@ -19,7 +19,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     public DistributedLockTests(RunningSilo silo)
     {
         _address = silo.Home.Address.ToString();
-        // Nothing is lost if the machine stands still for a while.
+        // A long TTL keeps the locks if the machine stalls for a while.
         CoordinatorClientOptions options = new() { Endpoints = [_address], SessionTtl = TimeSpan.FromMinutes(2) };
         _clients = [new(options), new(options)];
         (_provider, _other) = (new(_clients[0]), new(_clients[1]));
@@ -52,7 +52,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     [InlineData(Form.Upgradeable, false)]
     [InlineData(Form.Semaphore, true)]
     [InlineData(Form.Semaphore, false)]
-    public async Task What_is_held_once_is_not_acquired_until_it_is_released(Form form, bool isAsync)
+    public async Task A_held_lock_cannot_be_acquired_again_until_it_is_released(Form form, bool isAsync)
     {
         string name = $"{form}/{isAsync}";
         IDistributedSynchronizationHandle held = await AcquireAsync(_provider, form, name, isAsync);
@@ -77,7 +77,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Readers_share_a_lock_with_one_upgradeable_one_of_the_same_or_another_program()
+    public async Task Readers_of_any_client_share_a_lock_with_one_upgradeable_reader()
     {
         IDistributedUpgradeableReaderWriterLock prices = _provider.CreateUpgradeableReaderWriterLock("prices");
         IDistributedUpgradeableReaderWriterLock theirs = _other.CreateUpgradeableReaderWriterLock("prices");
@@ -106,9 +106,12 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         (await theirs.AcquireWriteLockAsync(Patience)).Dispose();
     }
 
-    /// <summary>The last reader leaves while the caller gives up: whichever the log sees first, both sides agree on what is held.</summary>
+    /// <summary>
+    /// The last reader releases while the caller cancels the upgrade. Whichever reaches the log first, the client and
+    /// the cluster must agree on what is held.
+    /// </summary>
     [Fact]
-    public async Task An_upgrade_that_is_cancelled_just_as_it_is_granted_leaves_the_read_lock_or_the_write_lock()
+    public async Task An_upgrade_canceled_just_as_it_is_granted_leaves_either_the_read_lock_or_the_write_lock()
     {
         IDistributedUpgradeableReaderWriterLock ours = _provider.CreateUpgradeableReaderWriterLock("race");
         IDistributedUpgradeableReaderWriterLock theirs = _other.CreateUpgradeableReaderWriterLock("race");
@@ -143,7 +146,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_semaphore_has_as_many_tickets_as_it_says()
+    public async Task A_semaphore_grants_at_most_its_maximum_count()
     {
         IDistributedSemaphore pool = _provider.CreateSemaphore("pool", 2);
         await using IDistributedSynchronizationHandle first = pool.Acquire();
@@ -156,7 +159,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Waits_end_with_a_time_out_that_names_the_holder_or_with_their_cancellation()
+    public async Task A_wait_ends_with_a_timeout_that_names_the_holder_or_with_cancellation()
     {
         IDistributedLock ours = _provider.CreateLock("busy");
         await using IDistributedSynchronizationHandle held = await ours.AcquireAsync();
@@ -167,13 +170,13 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         await givesUp.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         Assert.ThrowsAny<OperationCanceledException>(() => ours.TryAcquire(cancellationToken: givesUp.Token));
-        // Before anything is awaited.
+        // Invalid arguments throw synchronously.
         Assert.Throws<ArgumentOutOfRangeException>(() => Begin(ours.AcquireAsync(TimeSpan.FromSeconds(-2))));
         Assert.Throws<ArgumentOutOfRangeException>(() => Begin(ours.TryAcquireAsync(TimeSpan.FromDays(30))));
     }
 
     [Fact]
-    public async Task A_handle_that_nobody_has_any_more_is_released()
+    public async Task A_garbage_collected_handle_is_released()
     {
         ForgetHandle(_provider);
         GC.Collect();
@@ -186,7 +189,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_held_stays_so_while_somebody_has_only_the_holding()
+    public async Task A_lock_stays_held_while_only_the_underlying_HoldingHandle_is_referenced()
     {
         await using HoldingHandle holding = HoldOnly(_provider);
         GC.Collect();
@@ -202,7 +205,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     [InlineData("orders/42", "orders/42")]
     [InlineData("", "-e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855")]
     [InlineData("a//b", "a--b-160c3b1c5c5703d75cefadec1283fff988a8f3e167b74b08f19a36ca00722a21")]
-    public void A_name_that_is_none_is_replaced_by_the_same_one_in_every_program(string name, string expected)
+    public void An_invalid_name_is_mapped_to_the_same_valid_name_in_every_process(string name, string expected)
     {
         Assert.Equal(expected, _provider.CreateLock(name).Name);
         Assert.Equal(expected, _provider.CreateReaderWriterLock(name).Name);
@@ -210,13 +213,13 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public void Handles_of_others_have_no_fencing_token()
+    public void GetHolding_rejects_handles_of_other_providers()
     {
         Assert.Throws<ArgumentException>(() => new ForeignHandle().GetHolding());
         Assert.Throws<ArgumentNullException>(() => _provider.CreateLock(null!));
     }
 
-    /// <summary>What throws here would not be awaited.</summary>
+    /// <summary>Starts a call without awaiting it, so that only synchronous exceptions are observed.</summary>
     private static void Begin<T>(ValueTask<T> call) => GC.KeepAlive(call.AsTask());
 
     private static async Task<IDistributedSynchronizationHandle> AcquireAsync(

@@ -1,7 +1,9 @@
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>A fact about a silo that is root, as in most containers: PostgreSQL then runs as another user.</summary>
+/// <summary>
+/// A fact that requires running as root, as in most containers. PostgreSQL then runs as a different user.
+/// </summary>
 public sealed class FactAsRootAttribute : FactAttribute
 {
-    public FactAsRootAttribute() => Skip = Environment.IsPrivilegedProcess ? null : "The tests do not run as root.";
+    public FactAsRootAttribute() => Skip = Environment.IsPrivilegedProcess ? null : "The tests are not running as root.";
 }

@@ -3,7 +3,10 @@ using System.Diagnostics;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>For programs that run as in a container or on another machine. Skipped where such ones may not be made.</summary>
+/// <summary>
+/// A fact that isolates processes in Linux namespaces, as a container or another machine would. It is skipped if
+/// namespaces cannot be created.
+/// </summary>
 public sealed class FactWithContainersAttribute : FactAttribute
 {
     private static readonly Lazy<string?> Problem = new(Try);
@@ -21,11 +24,11 @@ public sealed class FactWithContainersAttribute : FactAttribute
             })!;
             string said = tried.StandardError.ReadToEnd();
             tried.WaitForExit();
-            return tried.ExitCode == 0 ? null : $"No containers can be made here: {said.Trim()}";
+            return tried.ExitCode == 0 ? null : $"Containers cannot be created on this machine: {said.Trim()}";
         }
         catch (Win32Exception e)
         {
-            return $"No containers can be made here: {e.Message}";
+            return $"Containers cannot be created on this machine: {e.Message}";
         }
     }
 }

@@ -4,8 +4,8 @@ using Coordinator.Client;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// What the clients of a kill loop were told, kept outside the silo: writes that were acknowledged, and for each lock
-/// the resource that it guards, with its fence. Thread-safe.
+/// Records, outside the server, the results that the clients of a kill loop received: the acknowledged writes, and the
+/// highest fencing token of each lock. This type is thread-safe.
 /// </summary>
 internal sealed class FencedLedger
 {
@@ -22,7 +22,7 @@ internal sealed class FencedLedger
 
     public long Uncertain => UncertainWrites.Count;
 
-    /// <summary>Each with what was said of it.</summary>
+    /// <summary>The writes with an unknown outcome, each with its error message.</summary>
     public IReadOnlyList<string> UncertainWrites
     {
         get
@@ -81,7 +81,9 @@ internal sealed class FencedLedger
         }
     }
 
-    /// <summary>The guarded resource: it takes a token only if it is above all that it has seen.</summary>
+    /// <summary>
+    /// Records a grant, and records a violation unless its token is higher than all earlier tokens of the lock.
+    /// </summary>
     public void Grant(string name, long token)
     {
         lock (_gate)
@@ -93,7 +95,7 @@ internal sealed class FencedLedger
         }
     }
 
-    /// <summary>What a read that begins now has to see at least.</summary>
+    /// <summary>Returns the lowest value that a read starting now is allowed to return.</summary>
     public long AcknowledgedOf(string key)
     {
         lock (_gate)
@@ -102,7 +104,9 @@ internal sealed class FencedLedger
         }
     }
 
-    /// <summary>What a read said: nothing acknowledged before it may be lost, nothing may have happened twice.</summary>
+    /// <summary>
+    /// Checks the result of a read. No earlier acknowledged write may be lost, and no write may be applied twice.
+    /// </summary>
     public void Check(string key, long acknowledged, long? value, long version)
     {
         lock (_gate)
@@ -115,7 +119,10 @@ internal sealed class FencedLedger
         }
     }
 
-    /// <returns>Whether it was acknowledged; otherwise nobody knows.</returns>
+    /// <summary>Writes a value and records the outcome.</summary>
+    /// <returns>
+    /// <see langword="true"/> if the write was acknowledged, or <see langword="false"/> if its outcome is unknown.
+    /// </returns>
     public async Task<bool> WriteAsync(CoordinatorClient client, string key, long value)
     {
         Attempt(key, value);
@@ -133,7 +140,7 @@ internal sealed class FencedLedger
         }
     }
 
-    /// <summary>Reads all keys, and checks what is there.</summary>
+    /// <summary>Reads every key and checks its value against the ledger.</summary>
     public async Task CheckAsync(CoordinatorClient client)
     {
         foreach (string key in Keys)

@@ -1,8 +1,8 @@
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// What a lock guards, kept outside the silo: a counter behind a fence. It is read and then written, as a careless program
-/// would; only the lock keeps two such updates apart, and only the fence stops a holder that has lost it. Thread-safe.
+/// A fenced counter outside the server that a lock protects. Callers read it and then write it non-atomically, so only
+/// the lock separates two updates, and only the fence stops a holder that has lost the lock. This type is thread-safe.
 /// </summary>
 internal sealed class FencedResource(string name)
 {
@@ -15,7 +15,9 @@ internal sealed class FencedResource(string name)
 
     public long Updates { get; private set; }
 
-    /// <summary>Accesses by holders that had been overtaken: what the fence is for.</summary>
+    /// <summary>
+    /// The number of accesses that the fence rejected because a newer holder had already used the resource.
+    /// </summary>
     public long Refused { get; private set; }
 
     public IReadOnlyList<string> Violations
@@ -30,7 +32,9 @@ internal sealed class FencedResource(string name)
         }
     }
 
-    /// <summary>The first access under a grant: its token is new, or it is refused.</summary>
+    /// <summary>
+    /// Reads the counter as the first access under a grant. Returns <see langword="null"/> if the token is stale.
+    /// </summary>
     public long? Read(long token)
     {
         lock (_gate)

@@ -5,22 +5,23 @@ using Coordinator.Tests.Client;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Where a silo keeps things and takes its options from.</summary>
+/// <summary>Tests where a server stores its data and reads its options.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Processes")]
 public sealed class FoldersAndOptionsTests
 {
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Under_a_folder_that_only_its_owner_can_enter_it_starts_and_starts_again_whatever_was_left()
+    public async Task A_server_under_an_owner_only_folder_starts_and_restarts_after_a_kill_or_truncated_files()
     {
-        // As root, PostgreSQL runs as another user, who cannot enter: the cluster lives elsewhere. Otherwise in place.
+        // As root, PostgreSQL runs as another user that cannot enter the folder, so its data is stored elsewhere.
+        // Otherwise it stays in the folder.
         using SiloHome home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         SiloStart start = new()
         {
-            // The data folder is the usual one: relative, to the caller's directory.
+            // Use the default data directory, which is relative to the working directory.
             WithoutDefaultArgs = true,
-            // A container's root has no CAP_SYS_PTRACE, unless it is asked for, and can't look into other users' processes.
+            // By default, root in a container lacks CAP_SYS_PTRACE and cannot inspect the processes of other users.
             Launcher = Environment.IsPrivilegedProcess
                 ? ["setpriv", "--bounding-set", "-sys_ptrace", "--inh-caps", "-sys_ptrace"]
                 : [],
@@ -32,7 +33,7 @@ public sealed class FoldersAndOptionsTests
         Assert.Equal(Environment.IsPrivilegedProcess, !home.ClusterHome.StartsWith(home.Folder, StringComparison.Ordinal));
         Assert.Contains(home.ClusterHome, first.Output, StringComparison.Ordinal);
 
-        // And that place's disk is looked at too.
+        // The disk of that location is monitored too.
         using HttpClient http = new();
         string metrics = await http.GetStringAsync(new Uri(home.Address, "/metrics"));
         Assert.Equal(Environment.IsPrivilegedProcess, metrics.Contains("coordinator_folder=\"postgres\"", StringComparison.Ordinal));
@@ -48,10 +49,10 @@ public sealed class FoldersAndOptionsTests
         await second.StopAsync();
         Assert.False(left.IsAlive);
 
-        // Only root's silo has a note of where the cluster is.
+        // Only a server that runs as root records the location of the PostgreSQL data.
         if (!Environment.IsPrivilegedProcess)
             return;
-        // As a power failure may leave small files.
+        // A power failure can leave small files empty.
         string note = Path.Combine(home.DataFolder, "postgres.location"), token = Path.Combine(home.DataFolder, "operator.token");
         string noted = File.ReadAllText(note);
         File.WriteAllText(note, "");
@@ -66,7 +67,7 @@ public sealed class FoldersAndOptionsTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_cluster_that_was_deleted_while_its_server_ran_is_missed_and_the_next_start_makes_another()
+    public async Task Deleting_the_data_of_a_running_PostgreSQL_is_logged_and_the_next_start_recreates_it()
     {
         using SiloHome home = new();
         Directory.CreateDirectory(home.DataFolder);
@@ -81,7 +82,7 @@ public sealed class FoldersAndOptionsTests
             while (!log.Lines.Any(line => line.Id == 1024))
                 await Task.Delay(20);
             Assert.Contains("is gone", log.Lines.First(line => line.Id == 1024).Text, StringComparison.Ordinal);
-            // As earlier releases left it.
+            // Earlier releases left this folder behind.
             Directory.CreateDirectory(Path.Combine(folder, "log"));
             await first.StopAsync();
         }
@@ -93,7 +94,7 @@ public sealed class FoldersAndOptionsTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_value_in_appsettings_json_takes_effect_such_as_a_long_data_folder_with_odd_characters()
+    public async Task A_long_data_directory_with_special_characters_in_appsettings_json_takes_effect()
     {
         using SiloHome home = new();
         string copy = CopyProgram(Path.Combine(home.Folder, "program"));
@@ -111,7 +112,7 @@ public sealed class FoldersAndOptionsTests
     }
 
     [Fact]
-    public void The_appsettings_json_beside_the_program_is_the_one_at_the_top()
+    public void The_deployed_appsettings_json_matches_the_one_in_the_repository_root()
     {
         DirectoryInfo top = new(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(top.FullName, "Coordinator.sln")))

@@ -3,18 +3,18 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The client and real silos of three groups, one of which is killed in between.</summary>
+/// <summary>Tests the client against real servers with three groups, killing a server during each test.</summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class GroupsTests
 {
-    // One namespace of each group.
+    // One namespace for each group.
     private static readonly string[] Spaces = ["users", "orders", "a"];
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task Locks_elections_settings_and_watches_of_three_groups_outlive_the_death_of_their_silo()
+    public async Task Locks_elections_settings_and_watches_of_three_groups_survive_a_server_kill()
     {
         using SiloHome home = new();
         await using CoordinatorClient client = new(new CoordinatorClientOptions
@@ -50,7 +50,7 @@ public sealed class GroupsTests
     }
 
     [Fact]
-    public async Task What_the_client_has_of_each_group_outlives_the_silo_that_leads_one_of_them()
+    public async Task Client_state_in_every_group_survives_killing_the_leader_of_one_group()
     {
         var cluster = new RunningCluster { Args = _ => ["--Coordinator:Groups=3"] };
         try
@@ -119,7 +119,7 @@ public sealed class GroupsTests
         return names;
     }
 
-    /// <summary>What one group does for its client before and after the silo's death.</summary>
+    /// <summary>Exercises one group through the client before and after the server is killed.</summary>
     private sealed class GroupUse(CoordinatorClient client, string space, LockHandle held, LeadershipHandle leading, ConfigRevision first)
     {
         private readonly IAsyncEnumerator<ConfigUpdate> _watch = client.Configuration

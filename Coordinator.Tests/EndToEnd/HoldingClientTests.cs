@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Everything that the client can hold, against a real silo: one for all tests, each of which leaves nobody's session behind.
+/// Tests every kind of grant against a real server. All tests share the server, so no test may leave a session behind.
 /// </summary>
 [Collection(RunningSiloCollection.Name)]
 [Trait("Category", "Processes")]
@@ -13,7 +13,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task Locks_several_at_once_described_listed_asked_for_and_forced()
+    public async Task A_multi_lock_grant_can_be_described_listed_asked_to_release_and_force_released()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
@@ -54,7 +54,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
-    public async Task A_lock_that_is_kept_until_another_client_wants_it()
+    public async Task A_cached_lock_is_held_until_another_client_requests_it()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
@@ -64,7 +64,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         await once.DisposeAsync();
         await using (LockHandle again = await first.Locks.AcquireAsync("a", kept))
         {
-            // Of a handle that was given back nothing ends its successor.
+            // Disposing a released handle again must not affect its successor.
             await once.DisposeAsync();
             Assert.Equal(once.FencingToken, again.FencingToken);
             Assert.NotNull(await second.Locks.DescribeAsync("a"));
@@ -75,13 +75,13 @@ public sealed class HoldingClientTests(RunningSilo running)
         LockHandle other = Assert.IsType<LockHandle>(await second.Locks.TryAcquireAsync("a", kept));
         Assert.True(other.FencingToken > once.FencingToken);
         await other.DisposeAsync();
-        // Nobody uses it, and a single try has it all the same.
+        // The cached lock is idle, so a single try acquires it.
         await using LockHandle last = Assert.IsType<LockHandle>(await first.Locks.TryAcquireAsync("a"));
         Assert.True(last.FencingToken > other.FencingToken);
     }
 
     [Fact]
-    public async Task Locks_entered_again_and_held_for_a_limited_time()
+    public async Task Locks_support_reentry_and_a_maximum_hold_time()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
@@ -95,9 +95,9 @@ public sealed class HoldingClientTests(RunningSilo running)
         Task<LockHandle> waiting = second.Locks.AcquireAsync(
             "a", new AcquireOptions { Wait = Patience, MaxHold = TimeSpan.FromSeconds(4) });
         await DescribeUntilAsync(first.Locks, "a", lockOf => lockOf.Waiters.Count == 1);
-        // Longer than the maximum hold: the hold counts from the grant, not from here.
+        // Wait longer than MaxHold, which counts from the grant and not from the request.
         await Task.Delay(TimeSpan.FromSeconds(4.2));
-        // A moment of the wall clock, as ValidUntil is; the grant comes after it.
+        // Read the wall clock, which ValidUntil also uses, before the grant occurs.
         DateTimeOffset before = TimeProvider.System.GetUtcNow();
         await inner.DisposeAsync();
         LockHandle limited = await waiting.WaitAsync(Patience);
@@ -110,7 +110,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
-    public async Task Readers_writers_upgrades_and_downgrades()
+    public async Task Reader_writer_locks_support_sharing_upgrades_and_downgrades()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
@@ -145,7 +145,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
-    public async Task Semaphores_elections_and_sessions()
+    public async Task Semaphores_elections_and_explicit_sessions_work_end_to_end()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
@@ -194,7 +194,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
-    public async Task Leases_that_renew_themselves_and_such_that_do_not()
+    public async Task Automatically_renewed_leases_stay_held_and_manual_leases_expire_without_renewal()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
@@ -229,7 +229,7 @@ public sealed class HoldingClientTests(RunningSilo running)
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Every_kind_of_holding_and_of_wait_outlives_a_killed_silo()
+    public async Task Every_kind_of_grant_and_wait_survives_a_server_kill()
     {
         using SiloHome home = new();
         SiloProcess silo = await StartAsync(home);
@@ -264,7 +264,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         Assert.False(lease.LostToken.IsCancellationRequested);
         await lease.RenewAsync();
         Assert.DoesNotContain(waits, wait => wait.IsCompleted);
-        // The silo knows them too, and gives nothing to others.
+        // The restarted server also knows the grants and does not give them to other clients.
         HoldingDescription one = (await holder.Locks.DescribeAsync("one"))!;
         Assert.Equal(held[0].FencingToken, Assert.Single(one.Holders).FencingToken);
         Assert.Single(one.Waiters);

@@ -3,17 +3,18 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// One curl line of docs/http.md and the answer under it. Words and structure of an answer are as on the page; numbers
-/// are the silo's own, and "…" stands for whatever the page leaves out. What ends with "&amp;" has no answer there.
+/// One curl command from docs/http.md and the response shown below it. The words and structure of the actual response
+/// must match the page. Numbers can differ, and "…" matches anything. A command that ends with "&amp;" has no response
+/// on the page.
 /// </summary>
 internal sealed partial record HttpPageExample(string Command, string Answer)
 {
     public string Method => MethodOption().Match(Command) is { Success: true } method ? method.Groups[1].Value : "GET";
 
-    /// <summary>Without the query string.</summary>
+    /// <summary>The request path, without the query string.</summary>
     public string Path => Address().Match(Command).Groups[1].Value;
 
-    /// <summary>Its answer never ends: curl gives up on it, with what has come until then.</summary>
+    /// <summary>Whether the response is an endless stream. curl times out and prints what it has received.</summary>
     public bool IsStream => Command.StartsWith("curl -N ", StringComparison.Ordinal);
 
     public bool IsInBackground => Command.EndsWith(" &", StringComparison.Ordinal);
@@ -26,18 +27,20 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
                 ? new HttpPageExample(command, answer)
                 : example.TrimEnd().EndsWith(" &", StringComparison.Ordinal)
                 ? new HttpPageExample(example.TrimEnd(), "")
-                : throw new FormatException($"docs/http.md says no answer to: {example}")),
+                : throw new FormatException($"docs/http.md shows no response for this example: {example}")),
     ];
 
     /// <summary>
-    /// As a reader would type it, with the numbers of answers so far in place of the page's. What the page gives seconds to live
-    /// has ten minutes: a busy machine may take its time for all examples.
+    /// Returns the command as a reader would type it, with the page's ids replaced by the ids from earlier responses.
+    /// TTLs are raised to ten minutes, because a busy machine can be slow to run all examples.
     /// </summary>
     public string CommandWith(Uri silo, Dictionary<string, string> numbers) =>
         $"S={silo.GetLeftPart(UriPartial.Authority)}\nJ='Content-Type: application/json'\n"
         + Life().Replace(Id().Replace(Command, id => numbers.GetValueOrDefault(id.Value, id.Value)), "600");
 
-    /// <summary>Whether <paramref name="answer"/> is what the page says. Learns the ids that it was given.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="answer"/> matches the page, and records the ids that it contains.
+    /// </summary>
     public bool Fits(string answer, Dictionary<string, string> numbers)
     {
         string pattern = Regex.Escape(Answer).Replace("…", "[\\s\\S]*", StringComparison.Ordinal);
@@ -57,7 +60,7 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     [GeneratedRegex("(?<=\"ttlSeconds\":)[0-9]+")]
     private static partial Regex Life();
 
-    // An answer may have empty lines: events end with one.
+    // A response can contain empty lines, because each event ends with one.
     [GeneratedRegex("\n\n(?=curl )")]
     private static partial Regex NextExample();
 
@@ -70,11 +73,11 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     [GeneratedRegex("```sh\n([\\s\\S]*?)```")]
     private static partial Regex ShellBlock();
 
-    // Escaped, as it stands in a pattern: a number that is not part of a word or a name, and no status.
+    // Matches, in regex-escaped text, a number that is not part of a word or name and is not an HTTP status.
     [GeneratedRegex("(?<!HTTP/1\\\\\\.1\\\\ )(?<!\"status\":)(?<![A-Za-z/0-9.\\-\\[])[0-9]+(\\\\\\.[0-9]+)?(?![0-9/])")]
     private static partial Regex Number();
 
-    // Session ids and tokens are from 100 on, on the page.
+    // On the page, session ids and tokens start at 100.
     [GeneratedRegex("(?<![0-9.])1[0-9]{2}(?![0-9])")]
     private static partial Regex Id();
 }

@@ -5,7 +5,9 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>docs/http.md says what is so: each of its examples is run as it stands, in order, against a real silo.</summary>
+/// <summary>
+/// Verifies docs/http.md by running each of its examples unchanged and in order against a real server.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Processes")]
 public sealed class HttpPageTests
@@ -14,21 +16,22 @@ public sealed class HttpPageTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Each_example_of_the_page_answers_as_the_page_says()
+    public async Task Every_example_returns_the_response_shown_on_the_page()
     {
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(home);
         await silo.ReadyAsync();
         HttpPageExample[] examples = HttpPageExample.AllOf(Page);
         Assert.True(examples.Length >= 15, $"Only {examples.Length} examples were found on the page.");
-        // The page's numbers stand for those that this silo gives.
+        // Maps the ids on the page to the ids that this server returns.
         Dictionary<string, string> numbers = [];
         bool afterBackground = false;
         foreach (HttpPageExample example in examples)
         {
             string command = example.CommandWith(home.Address, numbers);
             string answer = await RunAsync(example.IsInBackground ? $"( {command} ) > /dev/null 2>&1" : command, example.IsStream);
-            // What was sent to the background may be seen a moment later, and a stream may begin when curl has given up.
+            // A background command may take effect a moment later, and a stream may start only after curl has timed
+            // out.
             int attempts = example.IsStream ? 5 : afterBackground ? 100 : 0;
             for (int attempt = 0; attempt < attempts && !example.Fits(answer, numbers); attempt++)
                 answer = await RunAsync(command, example.IsStream);
@@ -38,7 +41,7 @@ public sealed class HttpPageTests
     }
 
     [Fact]
-    public void Each_route_has_an_example_on_the_page_or_is_named_on_it()
+    public void Every_route_has_an_example_or_is_mentioned_on_the_page()
     {
         HttpRouter router = HttpTestSilo.CreateRouter();
         HttpPageExample[] examples = HttpPageExample.AllOf(Page);
@@ -53,7 +56,7 @@ public sealed class HttpPageTests
     }
 
     [Fact]
-    public void Each_example_of_the_page_is_a_route()
+    public void Every_example_on_the_page_matches_a_route()
     {
         HttpRouter router = HttpTestSilo.CreateRouter();
         Assert.All(HttpPageExample.AllOf(Page), example => Assert.Contains(router.Routes, route =>
@@ -70,7 +73,7 @@ public sealed class HttpPageTests
     [InlineData("""{"a":"x"}""", """{"a":"y"}""", false)]
     [InlineData("""{"a":[{"b":1,…}],"c":[]}""", """{"a":[{"b":9,"d":4}],"c":[]}""", true)]
     [InlineData("""{"a":[{"b":1,…}],"c":[]}""", """{"a":[],"c":[]}""", false)]
-    public void An_answer_other_than_the_pages_is_found_out(string page, string answer, bool fits) =>
+    public void A_response_that_differs_from_the_page_is_detected(string page, string answer, bool fits) =>
         Assert.Equal(fits, new HttpPageExample("curl $S/v1/x", page).Fits(answer, []));
 
     private static async Task<string> RunAsync(string command, bool isStream = false)

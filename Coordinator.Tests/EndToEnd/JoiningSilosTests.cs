@@ -6,7 +6,10 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Growing is starting: silos that join the first one on its machine, over its PostgreSQL.</summary>
+/// <summary>
+/// Tests growing a cluster by starting more servers that join the first server on the same machine and share its
+/// PostgreSQL.
+/// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -31,7 +34,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task From_one_silo_to_three_and_back_to_another_one_no_request_fails() => WhileAllLiveAsync(async () =>
+    public Task No_request_fails_while_one_server_grows_to_three_and_shrinks_to_a_different_one() => WhileAllLiveAsync(async () =>
     {
         SiloHome home = NewHome(), third = NewHome();
         SiloProcess a = Start(home, new SiloStart { SharesPostgres = true });
@@ -45,7 +48,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         using CancellationTokenSource ending = new();
         Task<int>[] load = [.. Enumerable.Range(0, Workers).Select(worker => LoadAsync(client, worker, ending.Token))];
 
-        // One is started by the command that the first one prints: it finds an address and a folder by itself.
+        // Start one server with the command that the first server prints. It chooses its address and data directory
+        // automatically.
         await a.WroteAsync("--join ");
         Assert.Contains($"--join {home.DataFolder}", a.Output, StringComparison.Ordinal);
         SiloStart asPrinted = new() { WithoutDefaultArgs = true, SharesPostgres = true };
@@ -57,13 +61,13 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
             Assert.Equal("EUR", (await through.Configuration.GetAsync("orders/currency"))!.GetString());
         Assert.True(Directory.Exists(Path.Combine(home.DataFolder, "silos", "2")));
         await RunningCluster.UntilAsync(
-            async () => (await SilosOfPeersAsync(third)).Distinct().Count() == 3, "each silo has a peer");
+            async () => (await SilosOfPeersAsync(third)).Distinct().Count() == 3, "each server has a peer");
         await a.StopAsync();
         await b.StopAsync();
         await c.ReadyAsync();
         await RunningCluster.UntilAsync(
             async () => (await SilosOfPeersAsync(third)) is [var one, var two, var last] && one == two && two == last && one is not null,
-            "the last silo has all peers");
+            "the last server has all peers");
         await ending.CancelAsync();
         Assert.All(await Task.WhenAll(load).WaitAsync(Patience), writes => Assert.True(writes > 0));
         await c.StopAsync();
@@ -71,10 +75,10 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     });
 
     [Fact]
-    public Task Silos_that_were_killed_do_not_hold_up_the_next_start() => WhileAllLiveAsync(async () =>
+    public Task Killed_servers_do_not_delay_the_next_start() => WhileAllLiveAsync(async () =>
     {
         SiloHome home = NewHome(), second = NewHome(), third = NewHome();
-        // Ports at which no other test's silo is by the time that these are gone.
+        // Use ports that no other test's server will take after these servers are killed.
         SiloStart atPort() => new() { Environment = new() { ["Coordinator__Orleans__Endpoint"] = $"127.0.0.1:{FreePort.Find()}" } };
         SiloProcess first = Start(home, atPort());
         await first.ReadyAsync();
@@ -83,7 +87,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await Task.WhenAll(first.KillAsync(), b.KillAsync(), c.KillAsync());
         SiloProcess alone = Start(home, new SiloStart());
         await alone.ReadyAsync();
-        // Orleans would ask them for a minute whether they are there.
+        // Without this detection, Orleans would probe the dead silos for a minute.
         Assert.Equal(3, alone.Output.Split("has ended: it is dead").Length - 1);
         await alone.StopAsync();
     });
@@ -98,7 +102,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await first.ReadyAsync();
         using Postmaster postgres = home.FindPostmaster()!;
 
-        // As in another service, and as in another container.
+        // Isolate the second server first like another service, and then like another container.
         foreach (string[] apart in (string[][])[["--mount"], ["--mount", "--pid", "--ipc", "--fork", "--kill-child", "--mount-proc"]])
         {
             SiloStart start = new()
@@ -118,7 +122,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_folder_to_join_that_does_not_exist_is_named()
+    public async Task Joining_a_folder_that_does_not_exist_fails_and_names_the_folder()
     {
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(home, "--join", "/no/such/folder");
@@ -130,8 +134,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     private static partial Regex ReadyAt();
 
     /// <summary>
-    /// A silo that stood still for seconds is taken for dead by the others, and ends by itself. On a busy machine that may be once:
-    /// then all is done again.
+    /// Runs a scenario, and retries it if a server was declared dead. On a busy machine, a server can stall for
+    /// seconds, be declared dead by the others and exit.
     /// </summary>
     private async Task WhileAllLiveAsync(Func<Task> course)
     {
@@ -161,7 +165,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         return _silos[^1];
     }
 
-    /// <returns>How many rounds there were; any error ends it.</returns>
+    /// <summary>Locks, writes and reads in a loop until canceled. Any error ends the loop.</summary>
+    /// <returns>The number of completed rounds.</returns>
     private static async Task<int> LoadAsync(CoordinatorClient client, int worker, CancellationToken ending)
     {
         int writes = 0;

@@ -5,8 +5,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// SIGKILL in a loop, under load from the client: what was acknowledged is there, tokens only grow, what clients saw is
-/// linearizable, nobody hangs. COORDINATOR_KILLS sets the number of kills (scripts/kill-loop does).
+/// Kills a server with SIGKILL repeatedly under client load. Acknowledged writes must survive, tokens must increase,
+/// client histories must be linearizable, and no worker may hang. COORDINATOR_KILLS sets the number of kills
+/// (scripts/kill-loop sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -14,7 +15,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed class KillLoopTests(ITestOutputHelper output)
 {
     [Fact]
-    public async Task Killed_under_load_again_and_again_it_loses_nothing_and_everyone_is_served()
+    public async Task A_server_killed_repeatedly_under_load_loses_nothing_and_serves_every_worker()
     {
         int kills = RunSize.Of("COORDINATOR_KILLS", 1);
         int seed = Random.Shared.Next();
@@ -53,7 +54,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     {
         Endpoints = [home.Address.ToString()],
         RequestTimeout = TimeSpan.FromSeconds(60),
-        // Longer than any kill takes: a lock changes hands only when it is given back, or its client ends.
+        // The TTL outlasts any restart, so a lock changes owner only when it is released or its client shuts down.
         SessionTtl = TimeSpan.FromSeconds(60),
     });
 }

@@ -9,9 +9,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Many workers, few names, and the leader killed again and again: no update of a guarded counter is lost, what the
-/// workers saw is linearizable, everyone is served, and nothing is held at the end. COORDINATOR_LOCK_RUN_SECONDS sets how
-/// long (scripts/lock-run does).
+/// Runs many workers on a few locks while the leader is killed repeatedly. No update of a guarded counter may be lost,
+/// the history must be linearizable, every worker must get a lock, and no lock may remain held.
+/// COORDINATOR_LOCK_RUN_SECONDS sets the duration (scripts/lock-run sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -32,7 +32,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
     private long _notAcquired;
 
     [Fact]
-    public async Task Workers_of_a_leader_that_is_killed_again_and_again_lose_no_update_and_leave_nothing_held()
+    public async Task Workers_lose_no_update_and_leak_no_lock_while_the_leader_is_killed_repeatedly()
     {
         TimeSpan length = TimeSpan.FromSeconds(RunSize.Of("COORDINATOR_LOCK_RUN_SECONDS", 5));
         int seed = Random.Shared.Next();
@@ -54,7 +54,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
                 silo = SiloProcess.Start(home);
                 await silo.ReadyAsync();
             }
-            // On a busy machine somebody's turn may come late.
+            // On a busy machine, a worker may get its first grant late.
             for (long from = Stopwatch.GetTimestamp(); _grants.Contains(0) && Stopwatch.GetElapsedTime(from) < HangAfter;)
                 await Task.Delay(20);
             await stopping.CancelAsync();
@@ -118,9 +118,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
     {
         CheckResult locks = HistoryAssert.IsLinearizable(new LockModel(), _recorder);
         output.WriteLine(
-            $"{Clients * WorkersPerClient} workers, {Names} names, {length.TotalSeconds:F0} s, {kills} kills (seed {seed}): "
-            + $"{_grants.Sum()} grants, {_resources.Sum(resource => resource.Updates)} updates, 0 lost, "
-            + $"{_resources.Sum(resource => resource.Refused)} refused by the fence, {_notAcquired} not acquired. {locks}.");
+            $"{Clients * WorkersPerClient} workers, {Names} names, {length.TotalSeconds:F0} s, {kills} kills (seed {seed}): {_grants.Sum()} grants, {_resources.Sum(resource => resource.Updates)} updates, 0 lost, {_resources.Sum(resource => resource.Refused)} rejected by the fence, {_notAcquired} not acquired. {locks}.");
         Assert.Empty(_resources.SelectMany(resource => resource.Violations));
         Assert.Equal(Names, locks.Partitions.Count);
         Assert.DoesNotContain(0, _grants);

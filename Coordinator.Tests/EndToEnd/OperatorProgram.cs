@@ -3,10 +3,11 @@ using Coordinator.Installation;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The built silo's program, run for what an operator types.</summary>
+/// <summary>Runs operator commands with the built server executable.</summary>
 internal static class OperatorProgram
 {
-    /// <returns>All that it wrote.</returns>
+    /// <summary>Runs a command and asserts its exit code.</summary>
+    /// <returns>The standard output followed by the standard error.</returns>
     public static async Task<string> RunAsync(ExitCode expected, params string[] words)
     {
         using Process program = Process.Start(new ProcessStartInfo(

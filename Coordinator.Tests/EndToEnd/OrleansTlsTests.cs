@@ -9,7 +9,9 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Who may connect to a silo's Orleans ports when it wants TLS: only who has a certificate of the silos' authority.</summary>
+/// <summary>
+/// Tests that the Orleans ports of a silo that requires TLS accept only certificates from the silos' authority.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -20,7 +22,7 @@ public sealed class OrleansTlsTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_silo_that_wants_TLS_speaks_with_nobody_who_has_no_certificate_of_its_authority()
+    public async Task A_silo_that_requires_TLS_rejects_callers_without_a_certificate_from_its_authority()
     {
         string own = await MakeAsync("own"), other = await MakeAsync("other");
         using SiloHome home = new();
@@ -36,13 +38,13 @@ public sealed class OrleansTlsTests : IDisposable
         Assert.All(ports, port =>
         {
             Assert.True(IsRefused(port, certificate: null, trust, patienceMs: 60_000), $"{port} without a certificate");
-            Assert.True(IsRefused(port, Path.Combine(other, "silo.pem"), trust, patienceMs: 60_000), $"{port} with another authority's");
-            Assert.False(IsRefused(port, Path.Combine(own, "silo.pem"), trust, patienceMs: 2000), $"{port} with its own authority's");
+            Assert.True(IsRefused(port, Path.Combine(other, "silo.pem"), trust, patienceMs: 60_000), $"{port} with a certificate from another authority");
+            Assert.False(IsRefused(port, Path.Combine(own, "silo.pem"), trust, patienceMs: 2000), $"{port} with a certificate from its own authority");
         });
     }
 
     [Fact]
-    public async Task Silos_with_certificates_of_an_authority_in_between_join_each_other()
+    public async Task Silos_with_certificates_from_an_intermediate_authority_join_each_other()
     {
         using SignedCertificate root = SignedCertificate.Root(), issuer = root.Authority("Issuer"), certificate = issuer.Silo("127.0.0.1");
         string authority = Path.Combine(_folder, "root.pem"), own = Path.Combine(_folder, "chain.pem");
@@ -70,7 +72,9 @@ public sealed class OrleansTlsTests : IDisposable
         return folder;
     }
 
-    /// <summary>Whether the silo ends the connection in this time, instead of waiting for what its caller has to say.</summary>
+    /// <summary>
+    /// Returns whether the silo closes the connection within the timeout, instead of waiting for the caller's data.
+    /// </summary>
     private static bool IsRefused(int port, string? certificate, RemoteCertificateValidationCallback trust, int patienceMs)
     {
         using TcpClient tcp = new();

@@ -8,8 +8,8 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// The peers of a running cluster. A silo whose database was deleted for good doesn't come back as the old peer, and serves through
-/// the others until it has a new one.
+/// Manages the peers of a running cluster. A server whose database was permanently deleted does not return as the old
+/// peer. It forwards requests to the other servers until it has a new peer.
 /// </summary>
 internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient client) : IPeersApart
 {
@@ -17,7 +17,10 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
 
     private readonly Dictionary<long, int> _lost = [];
 
-    /// <summary>The change before is perhaps not finished, or the leader's link with the silo not there yet.</summary>
+    /// <summary>
+    /// Adds a peer, retrying while the previous change is still in progress or the leader has no link to the server
+    /// yet.
+    /// </summary>
     public static async Task<long> AddAsync(CoordinatorClient client, Guid nonce, string? silo = null, long? replaces = null)
     {
         long added = 0;
@@ -38,7 +41,9 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
         return added;
     }
 
-    /// <summary>The leader's silo, each time.</summary>
+    /// <summary>
+    /// Deletes the data directory of the server that currently leads, and returns the id of the lost peer.
+    /// </summary>
     public async Task<long> LoseAsync()
     {
         int silo = await cluster.LeaderAsync();
@@ -50,7 +55,7 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
         await returned.WroteAsync("has lost its peer");
         if (_lost.Count == 1)
         {
-            // Nor does it with another start.
+            // The peer stays lost after another restart.
             await returned.StopAsync();
             await cluster.Start(silo).WroteAsync("has lost its peer");
         }
@@ -88,14 +93,14 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
                 lost = RunningCluster.Peers(await cluster.StatusAsync((silo + 1) % 3)).Single(one => one.GetProperty("peer").GetInt64() == peer);
                 return lost.GetProperty("state").GetString() == "lost";
             },
-            "another silo knows that it is lost");
+            "another server reports the peer as lost");
         Assert.Contains("replace it", lost.GetProperty("detail").GetString(), StringComparison.Ordinal);
 
         await using CoordinatorClient through = cluster.Client(silo);
         await through.Configuration.PutAsync("through", $"silo {silo}");
         Assert.Equal($"silo {silo}", (await client.Configuration.GetAsync("through"))?.GetString());
         GroupInfo group = await through.Cluster.DescribeAsync();
-        Assert.True(group is { Revision: > 0, FeatureLevel: > 0 }, $"It knows nothing of the group: {group}.");
+        Assert.True(group is { Revision: > 0, FeatureLevel: > 0 }, $"The server has no information about the group: {group}.");
         using HttpResponseMessage unsaved = await Http.GetAsync(cluster.Urls[silo] + "/v1/groups/0/snapshot");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, unsaved.StatusCode);
         Assert.Contains("no peer of group 0", await unsaved.Content.ReadAsStringAsync(), StringComparison.Ordinal);

@@ -6,7 +6,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The private PostgreSQL of a data folder, for a test that needs it without its silo.</summary>
+/// <summary>
+/// Creates the private PostgreSQL of a data directory, for tests that need it without a running server.
+/// </summary>
 internal static class PrivateServer
 {
     public static PrivatePostgres Of(SiloHome home, ILogger? logger = null)

@@ -4,14 +4,18 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Locks through the client, written down as their caller sees them. A caller doesn't choose its session, so each acquire
-/// is recorded as a session of its own, which holds that lock at most.
+/// Acquires locks through the client and records the operations as the caller observes them. A caller does not choose
+/// its session, so each acquire is recorded as its own session that holds at most that lock.
 /// </summary>
 internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> recorder)
 {
     private long _holders;
 
-    /// <returns>Null if it was not acquired or not answered in time, or if the caller left after <paramref name="patience"/>.</returns>
+    /// <summary>Acquires a lock and records the operation.</summary>
+    /// <returns>
+    /// The grant, or <see langword="null"/> if the lock was not acquired, the request timed out or the caller canceled
+    /// after <paramref name="patience"/>.
+    /// </returns>
     public async Task<RecordedHolding?> AcquireAsync(
         CoordinatorClient client, int caller, string name, TimeSpan wait, TimeSpan patience)
     {
@@ -31,8 +35,8 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
                 recorder.Return(acquire, new LockOutput.Granted(handle.FencingToken));
                 return new RecordedHolding(recorder, caller, holder, handle);
             }
-            // Certain: nothing is held. Whether somebody else held it, this doesn't tell: another caller of the same
-            // client may only have been before this one.
+            // The caller certainly holds nothing. This does not prove that the lock was held by another caller,
+            // because a caller of the same client may just have been ahead in the local queue.
             recorder.HadNoEffect(acquire);
         }
         catch (OperationCanceledException)
@@ -41,18 +45,18 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
         }
         catch (CoordinatorTimeoutException)
         {
-            // The wait is over, and the silo is just starting again.
+            // The wait ended while the server was restarting.
             GivesBackLater();
             recorder.GiveUp(acquire);
         }
         return null;
 
-        // Should it be granted all the same, the client gives it back some time after this.
+        // If the lock is granted anyway, the client releases it at some later time.
         void GivesBackLater() => recorder.GiveUp(recorder.Invoke(caller, new LockInput.Release(name, holder, 0)));
     }
 }
 
-/// <summary>A lock that was granted, until it is given back or its client is gone.</summary>
+/// <summary>A granted lock, which is recorded until it is released or its client shuts down.</summary>
 internal sealed class RecordedHolding(
     OperationRecorder<LockInput, LockOutput> recorder, int caller, long holder, LockHandle handle)
 {
@@ -62,13 +66,15 @@ internal sealed class RecordedHolding(
     {
         int release = recorder.Invoke(caller, new LockInput.Release(handle.Name, holder, handle.FencingToken));
         await handle.ReleaseAsync();
-        // A lost lock is released by the end of its session, some time.
+        // A lost lock is released at some later time, when its session ends.
         if (handle.LostToken.IsCancellationRequested)
             recorder.GiveUp(release);
         else
             recorder.Return(release, new LockOutput.Released(handle.FencingToken));
     }
 
-    /// <summary>To be called before the client is disposed: its session ends some time after this.</summary>
+    /// <summary>
+    /// Records that the session ends at some later time. Call this method before the client is disposed.
+    /// </summary>
     public void Abandon() => recorder.GiveUp(recorder.Invoke(caller, new LockInput.EndSession(holder, handle.Name)));
 }

@@ -3,7 +3,7 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Puts, gets and deletes through the client, written down as their caller sees them.</summary>
+/// <summary>Performs puts, gets and deletes through the client and records them as the caller observes them.</summary>
 internal sealed class RecordedSettings(CoordinatorConfiguration configuration, OperationRecorder<ConfigInput, ConfigOutput> recorder)
 {
     public Task PutAsync(int caller, string key, string value) => RecordAsync(caller, new ConfigInput.Put(key, value), async () =>
@@ -17,7 +17,7 @@ internal sealed class RecordedSettings(CoordinatorConfiguration configuration, O
             ? new ConfigOutput.Found(entry.GetString(), entry.Version, entry.ModifyRevision)
             : new ConfigOutput.NotFound());
 
-    /// <summary>The client doesn't tell the revision.</summary>
+    /// <summary>Records a delete without its revision, which the client does not return.</summary>
     public Task DeleteAsync(int caller, string key) => RecordAsync(caller, new ConfigInput.Delete(key), async () =>
         await configuration.DeleteAsync(key) ? new ConfigOutput.Deleted(null) : new ConfigOutput.NotFound());
 
@@ -32,7 +32,7 @@ internal sealed class RecordedSettings(CoordinatorConfiguration configuration, O
         {
             recorder.GiveUp(operation);
         }
-        // The client promises that nothing was changed.
+        // A timeout guarantees that nothing was changed.
         catch (CoordinatorTimeoutException)
         {
             recorder.HadNoEffect(operation);

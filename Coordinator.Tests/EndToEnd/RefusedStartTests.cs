@@ -4,14 +4,16 @@ using Coordinator.Installation;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>A silo that cannot start says why, and what to do, in one message; and nothing of it is left running.</summary>
+/// <summary>
+/// Tests that a server that cannot start reports the reason and the remedy in one message, and leaves nothing running.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class RefusedStartTests
 {
     [Fact]
-    public async Task A_second_silo_on_the_same_data_is_refused_and_the_first_goes_on()
+    public async Task A_second_server_on_the_same_data_directory_is_rejected_and_the_first_keeps_running()
     {
         using SiloHome home = new();
         await using SiloProcess first = SiloProcess.Start(home);
@@ -25,7 +27,7 @@ public sealed class RefusedStartTests
     }
 
     [Fact]
-    public async Task A_taken_port_is_named_before_any_postgres_is_started()
+    public async Task A_port_in_use_is_reported_before_PostgreSQL_is_started()
     {
         using SiloHome home = new();
         using TcpListener other = new(IPAddress.Loopback, home.Port);
@@ -38,7 +40,7 @@ public sealed class RefusedStartTests
     }
 
     [Fact]
-    public async Task Without_postgres_it_says_what_to_install_or_set()
+    public async Task Missing_PostgreSQL_binaries_are_reported_with_what_to_install_or_configure()
     {
         using SiloHome home = new();
         string empty = Directory.CreateDirectory(Path.Combine(home.Folder, "no-programs")).FullName;
@@ -49,7 +51,7 @@ public sealed class RefusedStartTests
     }
 
     [Fact]
-    public async Task A_connection_string_to_no_server_is_named_and_starts_no_private_one()
+    public async Task An_unreachable_connection_string_is_reported_and_starts_no_private_PostgreSQL()
     {
         using SiloHome home = new();
         SiloStart start = new()
@@ -65,7 +67,7 @@ public sealed class RefusedStartTests
     }
 
     [Fact]
-    public async Task An_address_that_others_can_reach_is_refused_unless_it_is_allowed()
+    public async Task An_insecure_non_loopback_address_is_rejected_unless_explicitly_allowed()
     {
         using SiloHome home = new();
         await using SiloProcess refused = SiloProcess.Start(home, "--listen", $"http://0.0.0.0:{home.Port}");
@@ -82,7 +84,7 @@ public sealed class RefusedStartTests
     [InlineData("Coordinator:Postgress:BinFolder", "/x")]
     [InlineData("Coordinator:ElectionTimeout", "soon")]
     [InlineData("Coordinator:Listen", "https://127.0.0.1:7400")]
-    public async Task A_bad_option_is_refused_by_name(string name, string value)
+    public async Task An_invalid_option_is_rejected_and_named_in_the_error(string name, string value)
     {
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(home, $"--{name}", value);
@@ -91,7 +93,7 @@ public sealed class RefusedStartTests
     }
 
     [Fact]
-    public async Task A_file_that_cannot_be_written_is_named()
+    public async Task A_file_that_cannot_be_written_is_named_in_the_error()
     {
         using SiloHome home = new();
         string address = Directory.CreateDirectory(Path.Combine(home.DataFolder, "silo.url")).FullName;

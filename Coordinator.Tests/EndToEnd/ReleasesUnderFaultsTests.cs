@@ -5,7 +5,10 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Settings are released to fifty instances while leaders are killed: each release is live once, or dropped.</summary>
+/// <summary>
+/// Rolls out settings to fifty instances while leaders are killed. Each rollout must go live exactly once or be
+/// dropped.
+/// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Processes")]
 [Trait("Category", "Long")]
@@ -15,11 +18,11 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
     private const int Canaries = 5;
     private const int Rounds = 6;
 
-    /// <summary>Makes instances unhealthy.</summary>
+    /// <summary>The value that makes an instance unhealthy.</summary>
     private const string Ill = "13";
 
     [Fact]
-    public async Task Each_release_is_live_once_or_dropped_whoever_dies_in_the_middle()
+    public async Task Each_rollout_goes_live_exactly_once_or_is_dropped_when_the_leader_is_killed()
     {
         Random random = new(1);
         await using CoordinatorClient client = cluster.Client();
@@ -44,7 +47,7 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
                 Assert.False(isPublished && items == Ill);
                 live = count.GetString();
                 await RunningCluster.UntilAsync(
-                    () => Task.FromResult(Array.TrueForAll(applications, application => $"{application.Shop.Items}" == live && application.Shop.Name == live)), "all have the same");
+                    () => Task.FromResult(Array.TrueForAll(applications, application => $"{application.Shop.Items}" == live && application.Shop.Name == live)), "all instances have the same settings");
             }
             Assert.NotEqual("5", live);
             Assert.All(applications.Skip(Canaries), application => Assert.DoesNotContain(int.Parse(Ill, null), application.Seen));
@@ -55,7 +58,10 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
         }
     }
 
-    /// <summary>As an operator would: what fails is dropped, and what may have been done is looked up.</summary>
+    /// <summary>
+    /// Performs a rollout as an operator would. After an error, it looks up the outcome and drops the rollout unless it
+    /// was published.
+    /// </summary>
     private static async Task<bool> TryReleaseAsync(CoordinatorClient client, string items)
     {
         try
@@ -69,7 +75,7 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
         {
             if (await client.Configuration.FindReleaseAsync("faults/") is not { } latest || !latest.Keys.Contains("faults/Shop/Items"))
                 return false;
-            // A check that nobody has answered in time leaves the release before it as it was.
+            // If the validation timed out, the latest rollout is still the previous one.
             if (!latest.IsPublished)
                 await latest.DropAsync();
             return latest.IsPublished && (await client.Configuration.GetAsync("faults/Shop/Items"))!.GetString() == items;

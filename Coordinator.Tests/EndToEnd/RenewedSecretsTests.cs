@@ -12,8 +12,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// What Kubernetes mounts into three silos and their clients is renewed under load, as Kubernetes does it: through links. The
-/// certificate, of an authority in between, the clients' token, the secret and the operator's token are taken as they come.
+/// Rotates the secrets of three servers and their clients under load, through symbolic links as Kubernetes does. The
+/// servers and clients must pick up the new certificate (from an intermediate authority), client token, cluster secret
+/// and operator token.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -25,7 +26,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task No_request_fails_while_certificate_token_and_secret_are_renewed_through_links()
+    public async Task No_request_fails_while_the_certificate_token_and_secret_are_rotated_through_symbolic_links()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("renewed-");
         try
@@ -62,7 +63,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
         }
 
         string token = await RenewTokenAsync();
-        // What each client has shown last.
+        // The token that each client presented last.
         ConcurrentDictionary<object, string> shown = new();
         CoordinatorClient Connect()
         {
@@ -102,7 +103,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
             await load.ProgressAsync();
             output.WriteLine($"renewed: a round of the secret, {load.Failed} requests failed");
         }
-        // Whoever begins with the new ones alone is known by those that have taken them.
+        // A server that starts with only the new secrets is accepted by the servers that reloaded them.
         await cluster.RestartInTurnAsync("wss", options, _ => load.ProgressAsync());
         output.WriteLine($"renewed: {await load.EndAsync()}");
         Assert.Empty(load.Ledger.UncertainWrites);

@@ -6,7 +6,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>A cluster of two groups is saved, and three new silos become another one of the files; all of them real processes.</summary>
+/// <summary>Saves a two-group cluster and restores it onto three new servers, all as real processes.</summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -25,20 +25,20 @@ public sealed class RestoredClusterTests : IDisposable
     public void Dispose() => _files.Dispose();
 
     [Fact]
-    public async Task Three_silos_are_made_of_the_files_of_three_others_though_one_has_others_and_one_is_killed_in_between()
+    public async Task Three_servers_restore_a_cluster_despite_mismatched_files_and_a_kill_during_the_restore()
     {
         Known[] known = await SaveAsync();
         var cluster = new RunningCluster { Args = silo => Restoring(silo == 2 ? Early : Late) };
         try
         {
-            // The last one has other files: nobody founds anything.
+            // The last server has different files, so no server bootstraps the cluster.
             foreach (int silo in RunningCluster.All)
                 cluster.Start(silo);
             await cluster.Silo(0).WroteAsync("Silo c is to restore group 0 of the file");
             await cluster.Silo(2).WroteAsync("Silo a is to restore group 0 of the file");
             await cluster.Silo(2).StopAsync();
 
-            // The second one is killed while it stores its part, which the others have done by then.
+            // Kill the second server while it stores its peers. The other servers have stored theirs by then.
             cluster.Args = _ => Restoring(Late);
             await using (NpgsqlConnection connection = await cluster.Home(1).ConnectAsync())
             {
@@ -50,12 +50,12 @@ public sealed class RestoredClusterTests : IDisposable
                     () => client.Locks.TryAcquireAsync(Spaces[0] + "/lock"));
                 Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
                 await using var waiting = new NpgsqlCommand("SELECT count(*) FROM pg_locks WHERE NOT granted", connection);
-                await RunningCluster.UntilAsync(async () => await waiting.ExecuteScalarAsync() is > 0L, "the second one stores its part");
+                await RunningCluster.UntilAsync(async () => await waiting.ExecuteScalarAsync() is > 0L, "the second server is storing its peers");
                 await cluster.KillAsync(1);
             }
             await cluster.Start(1).ReadyAsync();
 
-            // Until grants are given again there is time for this.
+            // The grace period leaves time for this check.
             await RefusedAsync(cluster, silo: 2);
             foreach (int silo in RunningCluster.All)
                 await CheckAsync(cluster.Urls[silo], known);
@@ -69,7 +69,7 @@ public sealed class RestoredClusterTests : IDisposable
     private static string[] Restoring(string folder) =>
         [$"--Coordinator:Groups={Groups}", "--restore", folder, "--hold-back", "20s"];
 
-    /// <summary>What the new cluster has been made of, it isn't made of again.</summary>
+    /// <summary>Asserts that a server of the restored cluster rejects a second restore.</summary>
     private static async Task RefusedAsync(RunningCluster cluster, int silo)
     {
         await cluster.Silo(silo).StopAsync();
@@ -119,7 +119,7 @@ public sealed class RestoredClusterTests : IDisposable
         }
     }
 
-    /// <summary>Its sessions end sooner than grants are held back.</summary>
+    /// <summary>Creates a client whose session TTL is shorter than the grace period.</summary>
     private static CoordinatorClient Client(params string[] urls) => new(new CoordinatorClientOptions
     {
         Endpoints = urls,
@@ -127,6 +127,6 @@ public sealed class RestoredClusterTests : IDisposable
         RequestTimeout = Patience,
     });
 
-    /// <summary>What a group had given out before.</summary>
+    /// <summary>The revision and token that a group issued before it was saved.</summary>
     private sealed record Known(string Space, long Revision, long Token);
 }

@@ -8,8 +8,8 @@ using Npgsql;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Silos of one cluster, three at first, real processes. In the cluster host each has a private PostgreSQL of its own; in the
-/// Orleans host all share four: one for each peer, and the silos' own.
+/// A cluster of real server processes, initially three. In the cluster host, each server has its own private
+/// PostgreSQL. In the Orleans host, the servers share four: one for each peer and one for the silos themselves.
 /// </summary>
 public sealed class RunningCluster : IAsyncLifetime
 {
@@ -21,24 +21,29 @@ public sealed class RunningCluster : IAsyncLifetime
     private readonly List<int> _linkPorts = [.. Enumerable.Range(0, Count).Select(_ => FreePort.Find())];
     private readonly Dictionary<int, SiloProcess> _silos = [];
 
-    /// <summary>Where the first of two silos reaches the second one for its link; null: where that one listens.</summary>
+    /// <summary>
+    /// Returns the address at which the first server opens its link to the second. If <see langword="null"/>, servers
+    /// connect directly to the listen address.
+    /// </summary>
     internal Func<int, int, Uri>? LinkOf { get; init; }
 
-    /// <summary>The Orleans host in place of the cluster host.</summary>
+    /// <summary>Whether to use the Orleans host instead of the cluster host.</summary>
     internal bool IsOrleans { get; init; }
 
-    /// <summary>How many PostgreSQL servers there are: <see cref="FindPostmaster"/> takes their numbers.</summary>
+    /// <summary>
+    /// The number of PostgreSQL servers. <see cref="FindPostmaster"/> takes an index below this number.
+    /// </summary>
     internal int Databases => IsOrleans ? Count + 1 : Count;
 
-    /// <summary>What each silo is started with besides its configuration.</summary>
+    /// <summary>Returns the additional command-line arguments of each server.</summary>
     internal Func<int, string[]> Args { get; set; } = _ => [];
 
-    /// <summary>Of the program that silos are started with from now on.</summary>
+    /// <summary>The folder of the executable that is used for subsequent starts.</summary>
     internal string ProgramFolder { get; set; } = SiloProcess.ProgramFolder;
 
     public string[] Urls => [.. _homes.Select(home => home.Address.ToString().TrimEnd('/'))];
 
-    /// <summary>Those that have founded it.</summary>
+    /// <summary>The indexes of the servers that bootstrapped the cluster.</summary>
     public static IEnumerable<int> All => Enumerable.Range(0, Count);
 
     public IEnumerable<int> Everyone => Enumerable.Range(0, _homes.Count);
@@ -48,7 +53,7 @@ public sealed class RunningCluster : IAsyncLifetime
         foreach (int silo in All)
         {
             Start(silo);
-            // The first one makes what the others join.
+            // The first server creates the cluster that the others join.
             if (IsOrleans && silo == 0)
                 await Silo(silo).ReadyAsync();
         }
@@ -71,7 +76,10 @@ public sealed class RunningCluster : IAsyncLifetime
 
     internal SiloHome Home(int silo) => _homes[silo];
 
-    /// <summary>The live postmaster of a database, by its number; null: there is none.</summary>
+    /// <summary>
+    /// Returns the running postmaster of the database with the given index, or <see langword="null"/> if none is
+    /// running.
+    /// </summary>
     internal Postmaster? FindPostmaster(int database) => !IsOrleans ? _homes[database].FindPostmaster()
         : database == Count ? _homes[0].FindPostmaster()
         : Postmaster.Find(Path.Combine(_homes[0].DataFolder, "databases", $"db{database + 1}", "postgres", "cluster"));
@@ -95,7 +103,10 @@ public sealed class RunningCluster : IAsyncLifetime
             _homes[silo], new SiloStart { ProgramFolder = ProgramFolder }, ["--config", config, .. Args(silo)]);
     }
 
-    /// <summary>All silos are told of so many more, one after the other, and then those start.</summary>
+    /// <summary>
+    /// Adds servers. The existing servers are restarted one at a time with the new server list, and then the new
+    /// servers start.
+    /// </summary>
     internal async Task ExtendAsync(int more)
     {
         int[] before = [.. Everyone];
@@ -115,7 +126,7 @@ public sealed class RunningCluster : IAsyncLifetime
             await Silo(silo).ReadyAsync();
     }
 
-    /// <summary>Until each silo says so of the group.</summary>
+    /// <summary>Waits until every server reports the given voters and fault tolerance.</summary>
     internal async Task AwaitVotersAsync(int voters, int tolerated, params string[] silos)
     {
         foreach (int silo in Everyone)
@@ -130,7 +141,7 @@ public sealed class RunningCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Another process that says that it is <paramref name="silo"/>, in a home of its own and with an empty database.
+    /// Starts another process that claims to be <paramref name="silo"/>, with its own home and an empty database.
     /// </summary>
     internal async Task<SiloProcess> StartAsAsync(int silo, SiloHome home, string secret)
     {
@@ -156,7 +167,7 @@ public sealed class RunningCluster : IAsyncLifetime
         RequestTimeout = Patience,
     });
 
-    /// <summary>Until every silo has a peer that runs, and that has applied what is committed by now.</summary>
+    /// <summary>Waits until every server has a running peer that has applied everything committed so far.</summary>
     internal async Task AwaitAllAsync()
     {
         foreach (int silo in All)
@@ -167,10 +178,12 @@ public sealed class RunningCluster : IAsyncLifetime
             async () => (await Task.WhenAll(All.Select(StatusAsync))).All(status => Peers(status).All(peer =>
                 peer.GetProperty("state").GetString() is "leader" or "follower"
                 && peer.GetProperty("appliedIndex").GetInt64() >= committed)),
-            "all peers run and have caught up");
+            "all peers are running and have caught up");
     }
 
-    /// <summary>The silo whose peer leads, as <paramref name="asked"/> knows it.</summary>
+    /// <summary>
+    /// Waits until the server <paramref name="asked"/> knows a leader, and returns the index of the leader's server.
+    /// </summary>
     internal async Task<int> LeaderAsync(int asked = 0)
     {
         int leader = -1;
@@ -179,7 +192,7 @@ public sealed class RunningCluster : IAsyncLifetime
         return leader;
     }
 
-    /// <summary>What a silo says of the group.</summary>
+    /// <summary>Returns the group status that a server reports.</summary>
     internal async Task<JsonElement> StatusAsync(int silo)
     {
         using JsonDocument status = JsonDocument.Parse(await Http.GetStringAsync(new Uri(Urls[silo] + "/v1/status")));
@@ -193,12 +206,12 @@ public sealed class RunningCluster : IAsyncLifetime
         long startedAt = Stopwatch.GetTimestamp();
         while (!await holds())
         {
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"It never came to this: {what}.");
+            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"Timed out waiting for this condition: {what}.");
             await Task.Delay(20);
         }
     }
 
-    /// <summary>-1: it knows of none.</summary>
+    /// <summary>Returns the index of the leader's server, or -1 if the queried server knows no leader.</summary>
     internal async Task<int> TryLeaderAsync(int asked) =>
         SiloOf(await StatusAsync(asked));
 

@@ -1,13 +1,16 @@
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Tests that leave one silo running, and no session, lock or key that another one's could be taken for.</summary>
+/// <summary>
+/// The collection of tests that share one server. Each test must leave the server running, and must leave no session,
+/// lock or key that could confuse another test.
+/// </summary>
 [CollectionDefinition(Name)]
 public sealed class RunningSiloCollection : ICollectionFixture<RunningSilo>
 {
     public const string Name = "One running silo";
 }
 
-/// <summary>One silo for the tests that leave it running.</summary>
+/// <summary>The server that is shared by tests that do not stop it.</summary>
 public sealed class RunningSilo : IAsyncLifetime
 {
     private SiloProcess? _process;

@@ -6,9 +6,13 @@ using Coordinator.Client.Connection;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Three silos of the cluster host, which are started again with other files or options while the others serve.</summary>
-/// <param name="authority">What the silos and their operator trust, read for each connection.</param>
-/// <param name="operatorToken">The file that has a silo's, by the silo's data folder.</param>
+/// <summary>
+/// Three servers of the cluster host that can be restarted one at a time with different files or options.
+/// </summary>
+/// <param name="authority">
+/// The certificate authority file that the servers and the operator trust. It is read for each connection.
+/// </param>
+/// <param name="operatorToken">Returns the path of the operator token file, given a server's data directory.</param>
 internal sealed class SecuredSilos(string authority, Func<string, string> operatorToken) : IAsyncDisposable
 {
     public const int Count = 3;
@@ -28,7 +32,11 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
 
     public string[] Urls(string scheme) => [.. _homes.Select(home => $"{scheme}://127.0.0.1:{home.Port}")];
 
-    /// <param name="link">ws or wss: how the silos call each other. Clients are told http or https.</param>
+    /// <summary>Starts all servers and waits until they are ready.</summary>
+    /// <param name="link">
+    /// The scheme of the links between servers, <c>ws</c> or <c>wss</c>. The servers advertise <c>http</c> or
+    /// <c>https</c> to clients accordingly.
+    /// </param>
     public async Task StartAsync(string link, params string[] options)
     {
         for (int silo = 0; silo < Count; silo++)
@@ -37,7 +45,8 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
             await silo.ReadyAsync();
     }
 
-    /// <param name="afterEach">Told the number of each silo that is back, and has caught up.</param>
+    /// <summary>Performs a rolling restart with new options.</summary>
+    /// <param name="afterEach">Called with the index of each server after it has restarted and caught up.</param>
     public async Task RestartInTurnAsync(string link, string[] options, Func<int, Task> afterEach)
     {
         for (int silo = 0; silo < Count; silo++)
@@ -51,10 +60,10 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
         }
     }
 
-    /// <summary>All have, since they were started.</summary>
+    /// <summary>Waits until every server has written the given number of matching lines since it started.</summary>
     public Task WroteAsync(string text, int lines) => Task.WhenAll(_silos.Select(silo => silo.WroteAsync(text, lines)));
 
-    /// <summary>What an operator sends to the first silo.</summary>
+    /// <summary>Sends a request to the first server as the operator.</summary>
     public async Task<JsonElement> AdministerAsync(HttpMethod method, string path, object? body = null)
     {
         using HttpRequestMessage request = new(method, new Uri(Urls("https")[0] + path)) { Content = body is null ? null : JsonContent.Create(body) };
@@ -92,7 +101,9 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
         _silos[silo] = SiloProcess.Start(_homes[silo], new SiloStart { Http = _http, Address = new Uri(Urls(scheme)[silo]) }, all);
     }
 
-    /// <summary>Or the next one's restart would take the quorum.</summary>
+    /// <summary>
+    /// Waits until all voters have caught up. Otherwise, restarting the next server would break the quorum.
+    /// </summary>
     private async Task CaughtUpAsync(int silo)
     {
         using CancellationTokenSource patience = new(Patience);

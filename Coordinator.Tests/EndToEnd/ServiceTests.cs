@@ -9,14 +9,17 @@ using Coordinator.Tests.Client;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>A silo among the things of a data centre: its manager of services, a collector, Prometheus, a folder for backups.</summary>
+/// <summary>
+/// Tests the integration of a server with a service manager, an OpenTelemetry collector, Prometheus and a backup
+/// folder.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ServiceTests
 {
     [Fact]
-    public async Task A_silo_that_runs_as_a_service_of_Windows_stops_in_order_when_the_service_does()
+    public async Task A_server_that_runs_as_a_Windows_service_shuts_down_gracefully_when_the_service_stops()
     {
         using SiloHome home = new();
         using UserProcess service = UserProcess.Start("service", $"{home.Address} {home.DataFolder}");
@@ -33,7 +36,7 @@ public sealed class ServiceTests
     }
 
     [Fact]
-    public async Task A_manager_of_services_hears_how_the_silo_is_and_a_collector_what_it_measures_traces_and_logs()
+    public async Task The_service_manager_receives_status_notifications_and_the_collector_metrics_traces_and_logs()
     {
         using SiloHome home = new();
         string path = Path.Combine(home.Folder, "notify");
@@ -53,7 +56,8 @@ public sealed class ServiceTests
                 ["OTEL_SERVICE_NAME"] = "locks-of-the-test",
             },
         };
-        // What waits is sent at the end, for which there are two seconds: on a busy machine that may be too little once.
+        // Pending telemetry is flushed at shutdown within two seconds, which is occasionally too short on a busy
+        // machine.
         for (int run = 0; run < 3 && received.Count < 3; run++)
         {
             await using SiloProcess silo = SiloProcess.Start(home, start);
@@ -74,7 +78,7 @@ public sealed class ServiceTests
     }
 
     [Fact]
-    public async Task Backups_are_made_by_themselves_and_restored_as_they_are()
+    public async Task Automatic_backups_are_created_and_can_be_restored_directly()
     {
         using SiloHome home = new();
         string folder = Path.Combine(home.Folder, "backups");
@@ -93,7 +97,8 @@ public sealed class ServiceTests
             await silo.StopAsync();
         }
 
-        // The next start finds it, and makes no other. Its manager of services is gone, which keeps no silo from serving.
+        // The next start finds the backup and does not create another. A missing service manager does not prevent the
+        // server from running.
         SiloStart unmanaged = new() { Environment = { ["NOTIFY_SOCKET"] = Path.Combine(home.Folder, "nobody") } };
         await using (SiloProcess silo = SiloProcess.Start(home, unmanaged, options))
         {

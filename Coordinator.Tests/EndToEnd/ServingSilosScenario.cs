@@ -4,7 +4,10 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>What three silo processes promise together, whatever host runs their peers. Each test leaves them running.</summary>
+/// <summary>
+/// Tests the guarantees of three server processes, regardless of which host runs their peers. Each test must leave the
+/// servers running.
+/// </summary>
 public abstract class ServingSilosScenario(ITestOutputHelper output)
 {
     private static readonly int[] Silos = [0, 1, 2];
@@ -12,11 +15,11 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
 
     protected ITestOutputHelper Output => output;
 
-    /// <summary>The variable that sets how often a leader is lost; once without it.</summary>
+    /// <summary>The environment variable that sets how many times the leader is lost. The default is once.</summary>
     protected abstract string LossesVariable { get; }
 
     [Fact]
-    public async Task Every_silo_serves_over_HTTP_and_to_native_clients_what_another_has_taken()
+    public async Task A_write_through_any_server_is_readable_from_every_server_over_HTTP_and_the_native_client()
     {
         foreach (int silo in Silos)
         {
@@ -32,7 +35,7 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
     }
 
     [Fact]
-    public Task A_leader_whose_silo_is_killed_costs_no_acknowledged_write_and_no_order() =>
+    public Task Killing_the_leader_server_loses_no_acknowledged_write_and_preserves_ordering() =>
         LoseLeadersAsync("killed", silo => silo.KillAsync());
 
     private protected async Task LoseLeadersAsync(string space, Func<SiloProcess, Task> strike)
@@ -63,15 +66,19 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
         Assert.Empty(load.Ledger.Violations);
     }
 
-    /// <param name="silos">None: all.</param>
+    /// <summary>Creates a client.</summary>
+    /// <param name="silos">The servers to connect to, or empty for all servers.</param>
     protected abstract CoordinatorClient Connect(params int[] silos);
 
     protected abstract string UrlOf(int silo);
 
     private protected abstract Task<LostLeader> FindLeaderAsync();
 
-    /// <summary>A silo that leads and is about to be lost.</summary>
-    /// <param name="IsMadeUpForAsync">Until the others have done what the host promises.</param>
-    /// <param name="IsBackAsync">Starts it again, until all is as before. False: the machine spoilt this loss, which doesn't count.</param>
+    /// <summary>The server that currently leads and is about to be lost.</summary>
+    /// <param name="IsMadeUpForAsync">Waits until the other servers have recovered as the host guarantees.</param>
+    /// <param name="IsBackAsync">
+    /// Restarts the server and waits until the cluster is healthy. Returns <see langword="false"/> if the test machine
+    /// disturbed this round, which then does not count.
+    /// </param>
     private protected sealed record LostLeader(int Silo, SiloProcess Process, Func<Task> IsMadeUpForAsync, Func<Task<bool>> IsBackAsync);
 }

@@ -5,12 +5,15 @@ using PostgresPrograms = Coordinator.Tests.Postgres.PostgresPrograms;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A temporary folder and a port of their own for silos that are started one after another. At the end no process and
-/// no folder of them is left.
+/// A temporary folder and a dedicated port for servers that are started one after another. Disposing it removes their
+/// leftover processes and folders.
 /// </summary>
 internal sealed class SiloHome : IDisposable
 {
-    /// <param name="mode">Of the folder above the data folder; by default everybody can enter it.</param>
+    /// <summary>Creates the folder and reserves a port.</summary>
+    /// <param name="mode">
+    /// The permissions of the parent of the data directory. By default, all users can enter it.
+    /// </param>
     public SiloHome(UnixFileMode mode = (UnixFileMode)0b111_101_101)
     {
         Folder = Directory.CreateTempSubdirectory("silo-test-").FullName;
@@ -30,7 +33,10 @@ internal sealed class SiloHome : IDisposable
 
     public Uri Address => new($"http://127.0.0.1:{Port}");
 
-    /// <summary>Where PostgreSQL's user keeps the cluster: in the data folder, or where its note says.</summary>
+    /// <summary>
+    /// The folder of the private PostgreSQL, which is in the data directory unless the <c>postgres.location</c> file
+    /// points elsewhere.
+    /// </summary>
     public string ClusterHome
     {
         get
@@ -42,10 +48,10 @@ internal sealed class SiloHome : IDisposable
 
     public string ClusterFolder => Path.Combine(ClusterHome, "cluster");
 
-    /// <summary>The live postmaster of this home's cluster; null if there is none.</summary>
+    /// <summary>Returns the running postmaster of this home, or <see langword="null"/> if none is running.</summary>
     public Postmaster? FindPostmaster() => Postmaster.Find(ClusterFolder);
 
-    /// <summary>A connection to the private server, as its silo makes them.</summary>
+    /// <summary>Opens a connection to the private PostgreSQL in the same way as the server does.</summary>
     public async Task<NpgsqlConnection> ConnectAsync()
     {
         NpgsqlConnection connection = new(await ConnectionStringAsync(ServerAddress.Database) + ";Pooling=false");

@@ -7,12 +7,13 @@ using SiloExit = Coordinator.Installation.ExitCode;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// The built silo, run as a real process of its own process group. Disposing kills it; what it leaves, its
-/// <see cref="SiloHome"/> removes.
+/// Runs the built server as a real process in its own process group. Disposing it kills the process. Its
+/// <see cref="SiloHome"/> removes anything left behind.
 /// </summary>
 internal sealed class SiloProcess : IAsyncDisposable
 {
-    // A silo that takes ten seconds by its own clock ends by force, with another code. The rest is for a busy machine.
+    // A server forces its exit, with a different exit code, after ten seconds on its own clock. The rest is margin for
+    // a busy machine.
     private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private static readonly HttpClient Http = new();
@@ -36,17 +37,19 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public SiloHome Home { get; }
 
-    /// <summary>Other silos use its PostgreSQL too, which ends with the last of them.</summary>
+    /// <summary>
+    /// Whether other servers also use this server's PostgreSQL, which then stops with the last of them.
+    /// </summary>
     public bool SharesPostgres { get; }
 
     public int Pid => _process.Id;
 
     public bool HasExited => _process.HasExited;
 
-    /// <summary>Of one that has ended.</summary>
+    /// <summary>The exit code. It is available only after the process has exited.</summary>
     public int ExitCode => _process.ExitCode;
 
-    /// <summary>All that it has written so far, to both of its outputs.</summary>
+    /// <summary>Everything that the process has written to standard output and standard error so far.</summary>
     public string Output
     {
         get
@@ -58,11 +61,15 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Where the silo was built, unless COORDINATOR_PUBLISHED names a folder that it was published to.</summary>
+    /// <summary>
+    /// The build output folder of the server, or the publish folder that COORDINATOR_PUBLISHED names.
+    /// </summary>
     public static string ProgramFolder =>
         Environment.GetEnvironmentVariable("COORDINATOR_PUBLISHED") is { Length: > 0 } published ? published : FolderOf("Coordinator.Silo");
 
-    /// <summary>The folder that the build puts a program in, beside the one of these tests.</summary>
+    /// <summary>
+    /// Returns the build output folder of a project, which is next to the output folder of the tests.
+    /// </summary>
     public static string FolderOf(string project)
     {
         DirectoryInfo own = new(AppContext.BaseDirectory);
@@ -71,25 +78,28 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public static SiloProcess Start(SiloHome home, params string[] args) => Start(home, new SiloStart(), args);
 
-    /// <summary>Listens on the home's port and keeps its data in the home's folder, unless <paramref name="args"/> say otherwise.</summary>
+    /// <summary>
+    /// Starts a server that uses the home's port and folder, unless <paramref name="args"/> override them.
+    /// </summary>
     public static SiloProcess Start(SiloHome home, SiloStart start, params string[] args)
     {
         string program = Path.Combine(start.ProgramFolder ?? ProgramFolder, "Coordinator.Silo.dll");
         List<string> words = [.. start.Launcher, "dotnet", program, .. start.DefaultArgs(home), .. args];
 
-        // setsid execs here: the process keeps its id, and leads a group that can be sent Ctrl-C as a terminal does.
+        // setsid calls exec here, so the process keeps its id and leads a group that can receive Ctrl-C as from a
+        // terminal.
         ProcessStartInfo info = new("setsid", words)
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             WorkingDirectory = home.Folder,
         };
-        // Most of them live for seconds, in which .NET would compile anew what is used often: a third of their processor time.
+        // Most test servers live only seconds. Recompiling hot methods would use a third of their CPU time.
         info.Environment["DOTNET_TieredPGO"] = "0";
         info.Environment["DOTNET_TC_CallCountThreshold"] = "3E8";
-        // And a tenth more goes into keeping what it compiles read-only.
+        // Write-protecting compiled code would use another tenth.
         info.Environment["DOTNET_EnableWriteXorExecute"] = "0";
-        // Its memory is to be as everywhere.
+        // The server must use the default GC settings.
         info.Environment.Remove("DOTNET_GCgen0size");
         foreach ((string name, string value) in start.Environment)
         {
@@ -103,7 +113,9 @@ internal sealed class SiloProcess : IAsyncDisposable
         return silo;
     }
 
-    /// <summary>Ends when /health/ready is 200; throws, with the output, if the silo ends first.</summary>
+    /// <summary>
+    /// Waits until /health/ready returns 200. Throws with the server's output if the server exits first.
+    /// </summary>
     public async Task ReadyAsync()
     {
         using CancellationTokenSource timeout = new(Patience);
@@ -120,7 +132,9 @@ internal sealed class SiloProcess : IAsyncDisposable
         throw new InvalidOperationException($"The silo did not get ready. It wrote:\n{Output}");
     }
 
-    /// <summary>Null if nothing answers.</summary>
+    /// <summary>
+    /// Returns the HTTP status code for a path, or <see langword="null"/> if the server does not respond.
+    /// </summary>
     public async Task<HttpStatusCode?> GetStatusAsync(string path)
     {
         try
@@ -134,10 +148,12 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>How many lines it has written with <paramref name="text"/> in them.</summary>
+    /// <summary>Returns the number of output lines that contain <paramref name="text"/>.</summary>
     public int LinesWith(string text) => Count(Output, text);
 
-    /// <summary>Ends when it has written so many lines with <paramref name="text"/> in them.</summary>
+    /// <summary>
+    /// Waits until the server has written the given number of lines that contain <paramref name="text"/>.
+    /// </summary>
     public async Task WroteAsync(string text, int lines = 1)
     {
         TaskCompletionSource seen = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -161,10 +177,10 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>To the silo alone.</summary>
+    /// <summary>Sends a signal to the server process only.</summary>
     public void Signal(UnixSignal signal) => UnixSignals.Send(Pid, signal);
 
-    /// <summary>To the silo and all that it has started in its process group, as Ctrl-C in a terminal is.</summary>
+    /// <summary>Sends a signal to the server's whole process group, as Ctrl-C in a terminal does.</summary>
     public void SignalGroup(UnixSignal signal) => UnixSignals.Send(-Pid, signal);
 
     public async Task<int> ExitAsync()
@@ -174,22 +190,24 @@ internal sealed class SiloProcess : IAsyncDisposable
         return _process.ExitCode;
     }
 
-    /// <summary>Stops it in order and checks what every stop has to keep: in time, with code 0, and no PostgreSQL left.</summary>
+    /// <summary>
+    /// Stops the server gracefully, and asserts that it exits in time with code 0 and leaves no PostgreSQL running.
+    /// </summary>
     public async Task StopAsync(UnixSignal signal = UnixSignal.Terminate)
     {
         using Standstill standstill = new();
         long from = Stopwatch.GetTimestamp();
         SignalGroup(signal);
         int code = await ExitAsync();
-        // Where the machine stood still, the silo's time may have run out.
+        // If the machine stalled, the server's shutdown timeout may have expired.
         bool isExcused = code == (int)SiloExit.Forced && standstill.Longest > TimeSpan.FromSeconds(1);
-        Assert.True(code == 0 || isExcused, $"It ended with {code}, and wrote:\n{Output}");
+        Assert.True(code == 0 || isExcused, $"The server exited with code {code}. Output:\n{Output}");
         Assert.True(Stopwatch.GetElapsedTime(from) < StopTimeMax, $"Stopping took {Stopwatch.GetElapsedTime(from)}.");
         using Postmaster? left = Home.FindPostmaster();
         Assert.True(SharesPostgres || left is null);
     }
 
-    /// <summary>SIGKILL to the silo alone; its PostgreSQL lives on.</summary>
+    /// <summary>Sends SIGKILL to the server process only. Its PostgreSQL keeps running.</summary>
     public async Task KillAsync()
     {
         try
@@ -198,7 +216,7 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
         catch (InvalidOperationException) when (HasExited && ExitCode == (int)SiloExit.DeclaredDead)
         {
-            // The other silos were quicker.
+            // The other silos had already declared this silo dead, and it has exited.
         }
         await ExitAsync();
     }

@@ -1,6 +1,9 @@
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Tests that start silos run one after another: each wants the machine's cores for itself to be in time.</summary>
+/// <summary>
+/// The collection of tests that start servers. They run sequentially, because each needs the machine's cores to meet
+/// its timeouts.
+/// </summary>
 [CollectionDefinition(Name)]
 public sealed class SiloProcesses
 {
@@ -8,8 +11,9 @@ public sealed class SiloProcesses
 }
 
 /// <summary>
-/// The same for tests that start whole clusters. Apart from the others, since each collection has one core: this one begins when
-/// the first of the others ends, where a single one of both would run on alone.
+/// The collection of sequential tests that start whole clusters. It is separate from <see cref="SiloProcesses"/>
+/// because each collection gets one core. This collection starts when another finishes, whereas a combined collection
+/// would keep running alone at the end.
 /// </summary>
 [CollectionDefinition(Name)]
 public sealed class SiloProcessesOfClusters

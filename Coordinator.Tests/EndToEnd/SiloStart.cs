@@ -1,25 +1,30 @@
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>How a silo is started, where it differs from the usual way.</summary>
+/// <summary>Non-default options for starting a server process.</summary>
 internal sealed record SiloStart
 {
-    /// <summary>Null: as built.</summary>
+    /// <summary>The folder of the executable, or <see langword="null"/> to use the build output.</summary>
     public string? ProgramFolder { get; init; }
 
-    /// <summary>A program, with its arguments, that execs the silo.</summary>
+    /// <summary>A program, with its arguments, that launches the server with exec.</summary>
     public string[] Launcher { get; init; } = [];
 
     public Dictionary<string, string> Environment { get; init; } = [];
 
-    /// <summary>Without --listen and --data: the home's folder is the working directory all the same.</summary>
+    /// <summary>
+    /// Whether to omit <c>--listen</c> and <c>--data</c>. The home's folder is still the working directory.
+    /// </summary>
     public bool WithoutDefaultArgs { get; init; }
 
     public bool SharesPostgres { get; init; }
 
-    /// <summary>Where it is asked whether it is ready, if not at the home's address.</summary>
+    /// <summary>The address for readiness checks, or <see langword="null"/> to use the home's address.</summary>
     public Uri? Address { get; init; }
 
-    /// <summary>Asks that; null: one that knows the system's certificates alone.</summary>
+    /// <summary>
+    /// The HTTP client for readiness checks, or <see langword="null"/> to use a client that trusts only the system
+    /// certificates.
+    /// </summary>
     public HttpClient? Http { get; init; }
 
     public string[] DefaultArgs(SiloHome home) => WithoutDefaultArgs

@@ -7,14 +7,14 @@ using Npgsql;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>A silo comes up, goes down and comes back, whatever happened to it in between.</summary>
+/// <summary>Tests that a server starts, stops and restarts, regardless of what happened to it in between.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class StartAndStopTests
 {
     [Fact]
-    public async Task A_fresh_silo_stops_by_ctrl_c_in_order_finds_its_database_again_and_ends_by_force_by_a_second_ctrl_c()
+    public async Task Ctrl_C_stops_a_server_gracefully_a_restart_finds_its_data_and_a_second_Ctrl_C_forces_the_exit()
     {
         using SiloHome home = new();
         await using (SiloProcess first = SiloProcess.Start(home))
@@ -33,12 +33,12 @@ public sealed class StartAndStopTests
             await second.ReadyAsync();
             await ExecuteAsync(home, "INSERT INTO mark VALUES (1)");
             using Postmaster postmaster = home.FindPostmaster()!;
-            UnixSignals.Send(postmaster.Pid, UnixSignal.Stop); // So that the ordinary stop takes its time.
+            UnixSignals.Send(postmaster.Pid, UnixSignal.Stop); // Makes the graceful shutdown slow.
             second.SignalGroup(UnixSignal.Interrupt);
             await second.WroteAsync("Stopping: Ctrl-C");
-            // A second one at once would count as the same.
+            // An immediate second signal would be treated as the same key press.
             await Task.Delay(600);
-            // On a busy machine the ordinary stop may be done by now.
+            // On a busy machine, the graceful shutdown may already have finished.
             if (second.HasExited && second.ExitCode == 0 && run < 3)
                 continue;
             second.SignalGroup(UnixSignal.Interrupt);
@@ -50,14 +50,14 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task A_killed_postgres_comes_back_whatever_its_pid_file_says_and_one_that_hangs_does_not_hold_up_the_stop()
+    public async Task A_killed_PostgreSQL_restarts_despite_a_stale_pid_file_and_a_hung_one_does_not_block_shutdown()
     {
         using SiloHome home = new();
         await using SiloProcess first = SiloProcess.Start(home);
         await first.ReadyAsync();
         await first.KillAsync();
         home.FindPostmaster()!.Kill();
-        // Another program has the port at which other silos would look for the dead one.
+        // Another process occupies the port at which other silos would probe the dead silo.
         string port = (await File.ReadAllTextAsync(Path.Combine(home.DataFolder, "orleans.ports"))).Split(' ')[0];
         using TcpListener stranger = new(IPAddress.Loopback, int.Parse(port, CultureInfo.InvariantCulture));
         try
@@ -66,7 +66,7 @@ public sealed class StartAndStopTests
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
-            // Another test's silo was quicker, and is a stranger too.
+            // Another test's server took the port first, which has the same effect.
         }
 
         await using SiloProcess second = SiloProcess.Start(home);
@@ -85,13 +85,13 @@ public sealed class StartAndStopTests
         await third.KillAsync();
         home.FindPostmaster()!.Kill();
 
-        // As a server that is killed while it starts may leave it.
+        // PostgreSQL can leave an empty pid file if it is killed during startup.
         await File.WriteAllTextAsync(pidFile, "");
         await using SiloProcess fourth = SiloProcess.Start(home);
         await fourth.ReadyAsync();
         Assert.Contains("without a word in it", fourth.Output, StringComparison.Ordinal);
 
-        // Killed alone, it is started again.
+        // If only PostgreSQL is killed, the server restarts it.
         using Postmaster killed = home.FindPostmaster()!;
         killed.Kill();
         await fourth.WroteAsync("is gone; starting it again");
@@ -107,7 +107,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task A_start_that_is_cut_off_leaves_no_process_wherever_it_was_and_the_next_one_works()
+    public async Task A_start_interrupted_at_any_stage_leaves_no_process_and_the_next_start_succeeds()
     {
         using SiloHome home = new();
         int runs = 0;
@@ -115,13 +115,13 @@ public sealed class StartAndStopTests
         {
             if (runs > 0)
                 Directory.Delete(home.DataFolder, recursive: true);
-            // As a start may leave it that was cut off before: root's, and not yet given to PostgreSQL's user.
+            // An interrupted start can leave this folder owned by root, not yet by the PostgreSQL user.
             Directory.CreateDirectory(home.ClusterHome);
             await using SiloProcess interruptedInInitdb = SiloProcess.Start(home);
             await interruptedInInitdb.WroteAsync("Creating a private PostgreSQL");
             await interruptedInInitdb.StopAsync(UnixSignal.Interrupt);
         }
-        // On a busy machine initdb may have ended before the signal came.
+        // On a busy machine, initdb may finish before the signal arrives.
         while (Directory.Exists(home.ClusterFolder) && ++runs < 3);
         Assert.False(Directory.Exists(home.ClusterFolder));
 
@@ -149,7 +149,7 @@ public sealed class StartAndStopTests
         string kill = Path.Combine(home.Folder, "kill"), killed = Path.Combine(home.Folder, "killed");
         SiloStart contained = new()
         {
-            // The silo is not the container's first process: what it leaves goes on.
+            // The server is not the container's init process, so its children keep running after it is killed.
             Launcher =
             [
                 "unshare", "--mount", "--pid", "--ipc", "--fork", "--kill-child", "--mount-proc", "sh", "-c",

@@ -11,15 +11,16 @@ internal enum UnixSignal
     Stop = 19,
 }
 
-/// <summary>kill(2): the numbers are Linux's.</summary>
+/// <summary>Wraps kill(2). The signal numbers are those of Linux.</summary>
 internal static class UnixSignals
 {
-    /// <param name="pid">Negative: the process group of that id.</param>
+    /// <summary>Sends a signal.</summary>
+    /// <param name="pid">The process id. A negative value addresses the process group with that id.</param>
     public static void Send(int pid, UnixSignal signal)
     {
         if (Kill(pid, (int)signal) != 0)
         {
-            throw new InvalidOperationException($"Process {pid} cannot be sent {signal}.");
+            throw new InvalidOperationException($"Failed to send {signal} to process {pid}.");
         }
     }
 

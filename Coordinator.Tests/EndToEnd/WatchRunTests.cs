@@ -6,9 +6,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Many watchers on one prefix, many changes, the leader moved on every two seconds and the silo killed halfway: each
-/// watcher is told of each revision once, whole and in order. COORDINATOR_WATCH_RUN_CHANGES sets how many changes
-/// (scripts/watch-run does).
+/// Runs many watchers on one prefix during many changes, while leadership is transferred every two seconds and the
+/// server is killed halfway. Each watcher must receive every revision exactly once, complete and in order.
+/// COORDINATOR_WATCH_RUN_CHANGES sets the number of changes (scripts/watch-run sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -30,7 +30,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
     private long _lastRevision;
 
     [Fact]
-    public async Task Watchers_are_told_of_each_revision_once_and_in_order_while_the_leader_changes()
+    public async Task Watchers_receive_every_revision_once_and_in_order_while_the_leader_changes()
     {
         int changes = RunSize.Of("COORDINATOR_WATCH_RUN_CHANGES", 3000);
         int seed = Random.Shared.Next();
@@ -62,10 +62,9 @@ public sealed class WatchRunTests(ITestOutputHelper output)
             List<string> history = await ReplayAsync(clients[^1]);
             foreach (Task<List<string>> watcher in watchers)
                 Assert.Equal(history, await watcher);
-            Assert.True(history.Count >= _acknowledged, $"{_acknowledged} changes were acknowledged, {history.Count} are there.");
+            Assert.True(history.Count >= _acknowledged, $"{_acknowledged} changes were acknowledged, but the history has {history.Count}.");
             output.WriteLine(
-                $"{watchers.Length} watchers, {_acknowledged} changes in {history.Count} revisions, {moves} changes of leader, "
-                + $"1 kill, {took.TotalSeconds:F0} s (seed {seed}): each was told of each once, in order.");
+                $"{watchers.Length} watchers, {_acknowledged} changes in {history.Count} revisions, {moves} leader changes, 1 kill, {took.TotalSeconds:F0} s (seed {seed}): every watcher received every revision once, in order.");
             await silo.StopAsync();
         }
         finally
@@ -102,16 +101,16 @@ public sealed class WatchRunTests(ITestOutputHelper output)
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // All has been told.
+            // The watcher has received all revisions.
         }
         return told;
     }
 
-    /// <summary>The truth: what the history holds, told to one who comes late.</summary>
+    /// <summary>Replays the stored history with a new watch. The result is the reference for all watchers.</summary>
     private async Task<List<string>> ReplayAsync(CoordinatorClient client)
     {
         List<string> history = [];
-        // Nothing changed before all had begun, so all began at the same revision.
+        // No change was made before all watchers started, so they all started at the same revision.
         long last = (await client.Configuration.SnapshotAsync(Prefix)).NextRevision - 1;
         await foreach (ConfigUpdate update in client.Configuration.WatchPrefixAsync(
             Prefix, new WatchOptions { FromRevision = _firstRevision, WithPrevious = true, ReportProgress = true }))
@@ -144,7 +143,8 @@ public sealed class WatchRunTests(ITestOutputHelper output)
         }))).WaitAsync(HangAfter * 5);
     }
 
-    /// <returns>The revision that it made; 0: none, or unknown.</returns>
+    /// <summary>Makes one random change.</summary>
+    /// <returns>The revision of the change, or 0 if there is none or it is unknown.</returns>
     private static async Task<long> ChangeAsync(CoordinatorClient client, Random random, string value)
     {
         string key = $"{Prefix}{random.Next(Keys)}";
@@ -184,7 +184,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
             }
             catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
             {
-                // The silo is being killed, or the run is over.
+                // The server is being killed, or the run has ended.
             }
         }
         return moves;

@@ -6,7 +6,7 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Watchers of a real silo, over both interfaces, with the silo killed in the middle.</summary>
+/// <summary>Tests watches over HTTP and WebSocket against a real server that is killed during the test.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -24,7 +24,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stream_tells_each_change_once_through_a_kill_of_the_silo()
+    public async Task An_event_stream_delivers_every_change_once_across_a_server_kill()
     {
         string last;
         List<string> told = [];
@@ -55,7 +55,7 @@ public sealed class WatchStreamTests : IDisposable
         await using SiloProcess second = SiloProcess.Start(_home);
         await second.ReadyAsync();
         await PutAsync("app/e", "7");
-        // It asks as at first, as a browser does: from the end of what it has received.
+        // Reconnect as a browser does, with the original URL and the id of the last received event.
         using EventReader again = await EventReader.OpenAsync(_http, "/v1/config?watch=true&prefix=app/&previous=true", last);
         Assert.Equal(new StreamEvent("progress", last, $$"""{"revision":{{last}}}"""), await again.NextAsync());
         Assert.Equal("app/d=6 was none", TextOf(await again.NextChangeAsync()));
@@ -65,7 +65,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stream_is_told_what_it_cannot_be_told_any_more()
+    public async Task A_stream_from_a_compacted_or_future_revision_is_rejected()
     {
         await using SiloProcess silo = SiloProcess.Start(_home);
         await silo.ReadyAsync();
@@ -80,7 +80,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stopping_silo_ends_its_streams_and_stops_in_time()
+    public async Task A_stopping_server_ends_its_streams_and_stops_in_time()
     {
         await using SiloProcess silo = SiloProcess.Start(_home);
         await silo.ReadyAsync();
@@ -92,7 +92,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task An_election_is_observed_through_a_kill_of_the_silo()
+    public async Task An_election_can_be_observed_across_a_server_kill()
     {
         string last;
         SiloProcess first = SiloProcess.Start(_home);
@@ -118,7 +118,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task Pages_on_a_WebSocket_tell_each_change_once_through_a_kill_of_the_silo()
+    public async Task WebSocket_watch_pages_deliver_every_change_once_across_a_server_kill()
     {
         long next;
         SiloProcess first = SiloProcess.Start(_home);

@@ -2,7 +2,9 @@ using System.Diagnostics;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>The longest time between two acknowledged writes of several writers. Thread-safe.</summary>
+/// <summary>
+/// Measures the longest time between two acknowledged writes of any writer. This type is thread-safe.
+/// </summary>
 internal sealed class WriteGaps
 {
     private readonly Lock _gate = new();
@@ -11,7 +13,7 @@ internal sealed class WriteGaps
 
     public TimeSpan Longest { get; private set; }
 
-    /// <summary>From now on gaps count.</summary>
+    /// <summary>Resets the measurement.</summary>
     public void Begin()
     {
         lock (_gate)
@@ -32,14 +34,14 @@ internal sealed class WriteGaps
         }
     }
 
-    /// <summary>Ends when so many more have been acknowledged.</summary>
+    /// <summary>Waits until the given number of additional writes has been acknowledged.</summary>
     public async Task ProgressAsync(long more, TimeSpan limit)
     {
         long startedAt = Stopwatch.GetTimestamp();
         long wanted = Count() + more;
         while (Count() < wanted)
         {
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < limit, "The writers stand still.");
+            Assert.True(Stopwatch.GetElapsedTime(startedAt) < limit, "The writers made no progress.");
             await Task.Delay(10);
         }
     }

@@ -12,7 +12,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>What Entity Framework Core saves in the scope of a lock.</summary>
+/// <summary>Tests fenced Entity Framework Core saves within the scope of a lock.</summary>
 public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest(server)
 {
     private static readonly HeldLock Paused = new(33, "orders/42");
@@ -23,7 +23,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(false, false)]
-    public async Task A_paused_holder_saves_nothing_with_and_without_a_transaction_of_its_own(bool isAsync, bool hasOwnTransaction)
+    public async Task A_paused_holder_cannot_save_with_or_without_an_explicit_transaction(bool isAsync, bool hasOwnTransaction)
     {
         await SaveAsync(Next, "34", isAsync, hasOwnTransaction);
         Assert.Equal("34", await StateAsync());
@@ -36,7 +36,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_context_that_was_refused_saves_under_the_next_lock_and_outside_of_scopes_as_before()
+    public async Task A_context_whose_save_was_rejected_can_save_under_the_next_lock_and_outside_any_scope()
     {
         await SaveAsync(Next, "34", isAsync: true, hasOwnTransaction: false);
         await using Shop shop = new(Options());
@@ -56,11 +56,13 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Assert.Equal(35, await FloorAsync("orders/42"));
     }
 
-    /// <summary>Whoever uses the context next, also from a pool, has nothing to do with the lock.</summary>
+    /// <summary>
+    /// The next user of the context, including a user of a pooled context, must not be affected by the lock.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_save_that_somebody_else_was_faster_than_leaves_nothing_of_its_lock_in_the_context(bool isAsync)
+    public async Task A_concurrency_conflict_leaves_no_fence_state_in_the_context(bool isAsync)
     {
         HeldLock held = new(34, "orders/42");
         await using Shop shop = new(Options());
@@ -83,7 +85,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_save_that_another_interceptor_refuses_leaves_nothing_of_its_lock_in_the_context(bool isAsync)
+    public async Task A_save_rejected_by_another_interceptor_leaves_no_fence_state_in_the_context(bool isAsync)
     {
         HeldLock held = new(34, "orders/42");
         await using Shop shop = new(Options(more: new RefusesToSave()));
@@ -101,13 +103,13 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
             Assert.Equal(AutoTransactionBehavior.WhenNeeded, shop.Database.AutoTransactionBehavior);
     }
 
-    /// <summary>As interceptors do that publish events before a save, to handlers that save themselves.</summary>
+    /// <summary>Simulates an interceptor that publishes events before a save, to handlers that also save.</summary>
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, false)]
     [InlineData(true, true)]
     [InlineData(false, true)]
-    public async Task A_save_within_which_another_one_was_done_asserts_too(bool hasOwnTransaction, bool hasOwnLock)
+    public async Task A_save_that_contains_a_nested_save_still_asserts_the_fence(bool hasOwnTransaction, bool hasOwnLock)
     {
         SavesFirst saves = new(
             () => ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 34, 34)"), hasOwnTransaction,
@@ -122,7 +124,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Assert.Equal(AutoTransactionBehavior.WhenNeeded, shop.Database.AutoTransactionBehavior);
     }
 
-    /// <summary>The scope is over before the connection is open.</summary>
+    /// <summary>The scope is disposed before the connection opens.</summary>
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, false)]
@@ -159,7 +161,10 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         }
     }
 
-    /// <summary>By the time it is known of, a single statement would go without a transaction.</summary>
+    /// <summary>
+    /// By the time the new lock is known, Entity Framework Core has already chosen to run a single statement without a
+    /// transaction.
+    /// </summary>
     [Theory]
     [InlineData(true, 1, true)]
     [InlineData(true, 1, false)]
@@ -167,7 +172,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [InlineData(false, 2, true)]
     [InlineData(false, 2, false)]
     [InlineData(false, 1, true)]
-    public async Task Under_a_lock_that_comes_while_the_save_begins_it_is_asserted_too_or_nothing_is_saved(
+    public async Task A_lock_added_while_a_save_starts_is_either_asserted_or_the_save_fails(
         bool isInScope, int changes, bool isAsync)
     {
         await ExecuteAsync("SELECT coordinator.assert_fence('stock/7', 40, 40)");
@@ -189,11 +194,13 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Assert.Equal(isInScope || changes > 1 ? ("41", 41) : ("new", 40), (await StateAsync(), await FloorAsync("stock/7")));
     }
 
-    /// <summary>The first try loses its connection after it has asserted: the repeat asserts again, in a transaction of its own.</summary>
+    /// <summary>
+    /// The first attempt loses its connection after the assertion. The retry must assert again in its own transaction.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task An_execution_strategy_repeats_the_assertion_with_the_rest(bool isAsync)
+    public async Task An_execution_strategy_retries_the_assertion_together_with_the_save(bool isAsync)
     {
         LosesConnectionOnce fault = new();
         await using Shop shop = new(Options(retries: true, fault));
@@ -215,7 +222,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task An_execution_strategy_around_a_transaction_of_its_own()
+    public async Task The_fence_is_asserted_in_an_explicit_transaction_inside_an_execution_strategy()
     {
         await using Shop shop = new(Options(retries: true));
         using (Next.FenceSaveChanges())
@@ -232,7 +239,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task Several_contexts_in_scopes_within_each_other_assert_all_their_locks()
+    public async Task Contexts_in_nested_scopes_assert_the_locks_of_all_scopes()
     {
         using FenceScope outer = Next.FenceSaveChanges();
         using (new HeldLock(40, "stock/7").FenceSaveChanges())
@@ -246,7 +253,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_transaction_scope_is_one_transaction_with_its_assertion()
+    public async Task The_assertion_is_part_of_an_ambient_TransactionScope()
     {
         using (TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled))
         using (Next.FenceSaveChanges())
@@ -262,7 +269,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_connection_that_takes_no_part_in_a_transaction_scope_has_a_transaction_with_its_assertion()
+    public async Task A_connection_that_does_not_enlist_in_a_TransactionScope_asserts_in_its_own_transaction()
     {
         await using Shop shop = new(new DbContextOptionsBuilder<Shop>().UseNpgsql(ConnectionString + ";Enlist=false").UseFences().Options);
         (await shop.Orders.SingleAsync()).State = "34";
@@ -282,7 +289,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_context_installs_the_fences(bool hasTransaction)
+    public async Task Fences_can_be_installed_through_a_context(bool hasTransaction)
     {
         await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
         await using Shop shop = new(Options(retries: !hasTransaction));
@@ -299,7 +306,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task What_outlives_its_scope_does_not_write_under_a_released_lock()
+    public async Task A_task_that_outlives_its_scope_cannot_write_under_a_released_lock()
     {
         HeldLock held = new(34, "orders/42");
         TaskCompletionSource released = new();
@@ -324,7 +331,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task The_scope_of_a_context_goes_on_after_a_yield_return_and_when_the_method_that_has_begun_it_returns()
+    public async Task A_context_scope_survives_a_yield_return_and_the_return_of_the_method_that_started_it()
     {
         await using Shop shop = new(Options());
         await foreach (int id in AddEachAsync())
@@ -360,7 +367,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task The_scope_of_a_context_ends_when_its_pool_gives_it_to_somebody_else()
+    public async Task A_context_scope_ends_when_the_pool_reuses_the_context()
     {
         PooledDbContextFactory<Shop> pool = new(Options());
         HeldLock held = new(34, "orders/42");
@@ -381,15 +388,18 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public void A_context_without_fences_has_no_scope()
+    public void Starting_a_scope_on_a_context_without_UseFences_throws()
     {
         using Shop shop = new(new DbContextOptionsBuilder<Shop>().UseNpgsql(ConnectionString).Options);
         Assert.Throws<InvalidOperationException>(() => Next.FenceSaveChanges(shop));
     }
 
-    /// <summary>As the page says: without anything to save, and until a savepoint from before is gone back to.</summary>
+    /// <summary>
+    /// As documented, SaveChanges asserts even without changes, and the assertion lasts until a rollback to an earlier
+    /// savepoint.
+    /// </summary>
     [Fact]
-    public async Task What_is_no_SaveChanges_is_covered_by_one_before_it_in_its_transaction()
+    public async Task Other_statements_are_fenced_by_an_earlier_SaveChanges_in_the_same_transaction()
     {
         await SaveAsync(Next, "34", isAsync: true, hasOwnTransaction: false);
         await using Shop shop = new(Options());
@@ -411,9 +421,9 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Task<int> UpdateAsync() => shop.Orders.ExecuteUpdateAsync(set => set.SetProperty(order => order.State, "updated"));
     }
 
-    /// <summary>Entity Framework Core goes back to a savepoint of its own, which is after the assertion.</summary>
+    /// <summary>Entity Framework Core rolls back to its own savepoint, which comes after the assertion.</summary>
     [Fact]
-    public async Task A_save_that_fails_in_a_transaction_leaves_the_lock_asserted()
+    public async Task A_failed_save_in_a_transaction_leaves_the_lock_asserted()
     {
         await using Shop shop = new(Options());
         using FenceScope scope = Next.FenceSaveChanges();
@@ -427,7 +437,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Assert.Equal(34, await FloorAsync("orders/42"));
     }
 
-    /// <summary>In one of its own the second context would wait for the first one's end.</summary>
+    /// <summary>In a separate transaction, the second context would wait for the first transaction to end.</summary>
     [Fact]
     public async Task Contexts_that_share_a_transaction_save_under_one_lock()
     {
@@ -448,7 +458,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_save_waits_for_others_under_its_lock_as_long_as_its_context_says()
+    public async Task A_save_waits_for_other_transactions_under_its_lock_up_to_the_context_command_timeout()
     {
         await using NpgsqlConnection first = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction writing = await first.BeginTransactionAsync();
@@ -520,7 +530,10 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
             throw new NotSupportedException();
     }
 
-    /// <summary>Has the first save done by another one, after which the next holder comes, and goes on with a change of its own.</summary>
+    /// <summary>
+    /// An interceptor that performs a nested save during the first save, lets the next holder take the fence, and then
+    /// adds another change to the outer save.
+    /// </summary>
     private sealed class SavesFirst(Func<Task> comeNext, bool hasOwnTransaction, HeldLock? ownLock) : SaveChangesInterceptor
     {
         private bool _isDone;

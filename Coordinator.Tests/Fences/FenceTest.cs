@@ -7,7 +7,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>A database of its own for each test, with the fences and a table that they guard.</summary>
+/// <summary>
+/// A base class that gives each test its own database, with the fences installed and a table that they guard.
+/// </summary>
 public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -32,7 +34,7 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
 
     protected string ConnectionString => server.ConnectionString(_database);
 
-    /// <summary>In a transaction of its own, which asserts the lock first.</summary>
+    /// <summary>Asserts the fence and updates the order in one transaction.</summary>
     protected async Task ShipAsync(
         HoldingHandle held, string state, IsolationLevel isolation = IsolationLevel.ReadCommitted, bool isAsync = true)
     {
@@ -57,7 +59,7 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
 
     protected Task<long> FloorAsync(string resource) => QueryAsync<long>($"SELECT floor FROM coordinator.fence WHERE resource = '{resource}'");
 
-    /// <summary>In the place of the present one, as the first release with fences has left it.</summary>
+    /// <summary>Replaces the installed fences with version 1, as the first release with fences installed it.</summary>
     protected Task InstallVersion1Async() => ExecuteAsync("DROP SCHEMA coordinator CASCADE;\n" + ProjectFile("install-version-1.sql"));
 
     protected static string ProjectFile(string name) => ProjectFiles.Read($"Coordinator.Tests/Fences/{name}");
@@ -74,7 +76,7 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
         return (T)(await command.ExecuteScalarAsync())!;
     }
 
-    /// <summary>Waits until so many sessions of this database wait for a lock of another one.</summary>
+    /// <summary>Waits until the given number of database sessions are blocked on a lock.</summary>
     protected Task WaitersAsync(int count) =>
         UntilAsync("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'", count);
 

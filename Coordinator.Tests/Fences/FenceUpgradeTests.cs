@@ -4,13 +4,16 @@ using Npgsql;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>Databases whose fences an earlier release has installed, and programs of earlier releases that go on using them.</summary>
+/// <summary>
+/// Tests databases whose fences were installed by an earlier release, and applications of earlier releases that still
+/// use them.
+/// </summary>
 public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
 {
     private const string Version = "SELECT coalesce(obj_description('coordinator.assert_fence'::regproc), 'version 1')";
 
     [Fact]
-    public async Task An_upgrade_keeps_what_was_seen_and_who_may_call_it()
+    public async Task An_upgrade_keeps_the_recorded_floors_and_the_execute_permissions()
     {
         await InstallVersion1Async();
         await ExecuteAsync("CREATE ROLE fence_caller; GRANT EXECUTE ON FUNCTION coordinator.assert_fence TO fence_caller, PUBLIC");
@@ -18,7 +21,7 @@ public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
         {
             await ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 34, 34)");
 
-            // By many at once, as when an application starts on several instances.
+            // Upgrade concurrently, as when several instances of an application start.
             await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => Source.InstallFencesAsync()));
 
             Assert.EndsWith("version 2.", await QueryAsync<string>(Version), StringComparison.Ordinal);
@@ -37,7 +40,7 @@ public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Whoever_may_not_upgrade_it_starts_as_before()
+    public async Task Installing_without_permission_to_upgrade_succeeds_and_keeps_the_old_version()
     {
         await InstallVersion1Async();
         await ExecuteAsync("CREATE ROLE fence_starter; GRANT USAGE ON SCHEMA coordinator TO fence_starter");

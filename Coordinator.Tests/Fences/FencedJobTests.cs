@@ -10,11 +10,11 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>What scheduled jobs save by Entity Framework Core.</summary>
+/// <summary>Tests fenced Entity Framework Core saves in scheduled jobs.</summary>
 public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
 {
     [Fact]
-    public async Task What_a_run_saves_that_has_lost_its_lock_is_refused_whether_its_context_was_injected_or_made_by_a_factory()
+    public async Task Saves_of_a_run_that_lost_its_lock_are_rejected_for_injected_and_factory_contexts()
     {
         await using TestCluster cluster = new();
         JobWork work = new();
@@ -60,7 +60,7 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task A_host_whose_context_has_no_fences_doesnt_start()
+    public async Task A_host_fails_to_start_if_FenceWrites_names_a_context_without_UseFences()
     {
         await using TestCluster cluster = new();
         InvalidOperationException fault = await Assert.ThrowsAsync<InvalidOperationException>(() => JobInstance.StartAsync(cluster, "one", services => services

@@ -2,7 +2,10 @@ using Coordinator.Client;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>A holder as it sees itself: one that was paused believes that it holds the lock, whoever has it by now.</summary>
+/// <summary>
+/// A fake lock handle that reports itself as held until it is released, like a paused holder whose lock has passed to
+/// another client.
+/// </summary>
 internal sealed class HeldLock(long token, params string[] names) : LockHandle
 {
     public override string Name => names[0];

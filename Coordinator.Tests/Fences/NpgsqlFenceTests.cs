@@ -6,13 +6,13 @@ using Npgsql;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>The function in PostgreSQL, and its call by way of Npgsql.</summary>
+/// <summary>Tests the PostgreSQL fence function and the Npgsql methods that call it.</summary>
 public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
 {
     [Theory]
     [InlineData(IsolationLevel.ReadCommitted)]
     [InlineData(IsolationLevel.RepeatableRead)]
-    public async Task A_paused_holder_does_not_write_after_the_next_one(IsolationLevel isolation)
+    public async Task A_paused_holder_cannot_write_after_its_successor(IsolationLevel isolation)
     {
         HeldLock paused = new(33, "orders/42");
         HeldLock next = new(34, "orders/42");
@@ -28,7 +28,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task A_transaction_that_is_over_or_anothers_guards_nothing_and_is_refused()
+    public async Task Asserting_in_a_completed_transaction_or_in_one_of_another_connection_throws()
     {
         await using NpgsqlConnection connection = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction over = await connection.BeginTransactionAsync();
@@ -40,13 +40,16 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         await Assert.ThrowsAsync<InvalidOperationException>(() => connection.AssertFenceAsync(new HeldLock(33, "orders/42"), others));
     }
 
-    /// <summary>Each in a transaction that has begun before the other has ended: the later one waits, and sees what the first has written.</summary>
+    /// <summary>
+    /// The two transactions overlap. The later one must wait, and must not continue without seeing the write of the
+    /// first.
+    /// </summary>
     [Theory]
     [InlineData(IsolationLevel.ReadCommitted, true)]
     [InlineData(IsolationLevel.ReadCommitted, false)]
     [InlineData(IsolationLevel.RepeatableRead, true)]
     [InlineData(IsolationLevel.RepeatableRead, false)]
-    public async Task Who_asserts_while_another_writes_waits_and_never_goes_on_from_what_was_before(IsolationLevel isolation, bool isFirstUse)
+    public async Task An_assertion_waits_for_a_concurrent_writer_and_never_continues_with_stale_data(IsolationLevel isolation, bool isFirstUse)
     {
         if (!isFirstUse)
             await ShipAsync(new HeldLock(32, "orders/42"), "32", isolation);
@@ -75,7 +78,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Of_many_holders_that_use_a_resource_for_the_first_time_together_no_older_one_writes_after_a_newer_one()
+    public async Task Concurrent_first_uses_of_a_resource_never_let_an_older_holder_write_after_a_newer_one()
     {
         const int Holders = 24;
         List<long> written = [];
@@ -91,7 +94,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
             {
                 return;
             }
-            // Only one at a time is here: the others wait for this transaction.
+            // Only one task runs here at a time, because the others wait for this transaction.
             written.Add(token);
             await transaction.CommitAsync();
         })));
@@ -102,7 +105,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task What_was_rolled_back_was_never_asserted()
+    public async Task A_rolled_back_assertion_does_not_raise_the_floor()
     {
         await using (NpgsqlConnection connection = await Source.OpenConnectionAsync())
         await using (NpgsqlTransaction transaction = await connection.BeginTransactionAsync())
@@ -114,7 +117,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Nothing_is_written_in_a_transaction_that_was_refused()
+    public async Task A_rejected_assertion_aborts_the_transaction()
     {
         await ShipAsync(new HeldLock(34, "orders/42"), "34");
         await using NpgsqlConnection connection = await Source.OpenConnectionAsync();
@@ -126,9 +129,11 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         Assert.Equal(PostgresErrorCodes.InFailedSqlTransaction, ended.SqlState);
     }
 
-    /// <summary>The floor is the lowest token that is still held: others hold permits beside this one.</summary>
+    /// <summary>
+    /// The floor is the lowest token that is still held, because several holders have permits at the same time.
+    /// </summary>
     [Fact]
-    public async Task Holders_beside_each_other_write_until_the_floor_has_passed_them()
+    public async Task Concurrent_holders_can_write_until_the_floor_passes_their_token()
     {
         await AssertAsync("pool", token: 10, floor: 10);
         await AssertAsync("pool", token: 12, floor: 10);
@@ -139,7 +144,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Locks_acquired_together_have_a_fence_each()
+    public async Task Each_lock_of_a_multi_lock_grant_has_its_own_fence()
     {
         await ShipAsync(new HeldLock(50, "b", "a"), "50");
         await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(new HeldLock(49, "a"), "49"));
@@ -148,7 +153,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task A_released_handle_is_refused_without_asking_the_database()
+    public async Task A_released_handle_is_rejected_without_querying_the_database()
     {
         HeldLock released = new(33, "orders/42") { IsReleased = true };
         Assert.Null((await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(released, "late"))).InnerException);
@@ -161,7 +166,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     [InlineData("'x', 1, NULL")]
     [InlineData("'x', 1, 2")]
     [InlineData("'x', 1, 0")]
-    public async Task A_call_without_a_fence_is_refused_and_not_taken_for_one(string arguments)
+    public async Task Null_or_inconsistent_arguments_raise_an_invalid_parameter_error(string arguments)
     {
         PostgresException wrong = await Assert.ThrowsAsync<PostgresException>(
             () => ExecuteAsync($"SELECT coordinator.assert_fence({arguments})"));
@@ -169,7 +174,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Only_its_owner_may_call_it_until_that_grants_it_and_no_search_path_changes_what_it_does()
+    public async Task The_function_requires_an_explicit_execute_grant_and_ignores_the_search_path()
     {
         await ExecuteAsync("CREATE ROLE fence_writer; GRANT USAGE ON SCHEMA coordinator TO fence_writer");
         try
@@ -197,11 +202,11 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Installed_by_many_at_once_and_again_it_keeps_what_it_has_seen()
+    public async Task Concurrent_and_repeated_installations_succeed_and_keep_the_recorded_floors()
     {
         await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
         NpgsqlConnection[] starting = await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => Source.OpenConnectionAsync().AsTask()));
-        // Each has looked before, and remembers that there was nothing.
+        // Each connection looks up the table first, and caches that it does not exist.
         foreach (NpgsqlConnection one in starting)
         {
             await using NpgsqlCommand look = new("SELECT to_regclass('coordinator.fence') IS NULL", one);
@@ -220,11 +225,11 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(new HeldLock(33, "orders/42"), "33"));
     }
 
-    /// <summary>The next holder waits for the end of the transaction, also when nobody is left to end it.</summary>
+    /// <summary>The next holder waits for the transaction to end, even if the client that started it is gone.</summary>
     [Theory]
     [InlineData("0", "10min")]
     [InlineData("91500", "91500ms")]
-    public async Task A_transaction_that_has_asserted_does_not_stand_still_for_ever(string limit, string expected)
+    public async Task An_assertion_sets_an_idle_timeout_and_TCP_keep_alives_for_its_transaction(string limit, string expected)
     {
         await using NpgsqlDataSource source = NpgsqlDataSource.Create($"{ConnectionString};Options=-c idle_in_transaction_session_timeout={limit}");
         await using NpgsqlConnection connection = await source.OpenConnectionAsync();
@@ -251,9 +256,12 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         }
     }
 
-    /// <summary>A later version may have changed the function's body; an earlier program that starts then leaves it alone.</summary>
+    /// <summary>
+    /// A later version may have changed the function body. An older application that starts afterward must not
+    /// overwrite it.
+    /// </summary>
     [Fact]
-    public async Task An_earlier_installer_changes_nothing_of_a_later_version()
+    public async Task An_older_installer_does_not_modify_a_newer_version()
     {
         await ExecuteAsync("COMMENT ON FUNCTION coordinator.assert_fence IS 'later'; ALTER TABLE coordinator.fence ADD COLUMN later int");
         await Source.InstallFencesAsync();
@@ -261,7 +269,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task A_database_without_fences_says_how_it_gets_them()
+    public async Task Asserting_in_a_database_without_fences_explains_how_to_install_them()
     {
         await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
         InvalidOperationException missing = await Assert.ThrowsAsync<InvalidOperationException>(
@@ -270,7 +278,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public void The_page_shows_the_script_that_is_installed()
+    public void The_documented_script_matches_the_install_script()
     {
         string shown = ProjectFiles.Read("docs/fences.md").Split("```sql\n").Single(part => part.Contains("$install$", StringComparison.Ordinal));
         Assert.Equal(NpgsqlFences.InstallScript.ReplaceLineEndings("\n"), shown.Split("```")[0]);

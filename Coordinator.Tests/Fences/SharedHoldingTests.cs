@@ -5,7 +5,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>Holders beside each other, as the leaders of a service that runs on several instances.</summary>
+/// <summary>
+/// Tests fences with concurrent holders, such as the leaders of a service that runs on several instances.
+/// </summary>
 public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server)
 {
     private const string Name = "workers";
@@ -14,7 +16,7 @@ public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_former_holder_is_refused_after_its_successor_though_an_earlier_one_goes_on(bool isAsync)
+    public async Task A_former_holder_is_rejected_after_its_successor_writes_even_while_an_older_holder_remains(bool isAsync)
     {
         await using TestCluster cluster = new();
         SemaphoreHandle earlier = await AcquireAsync(cluster);
@@ -32,9 +34,11 @@ public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server
         await ShipAsync(earlier, "earlier again", isAsync: isAsync);
     }
 
-    /// <summary>Until its client has lost it. It is the floor that decides then.</summary>
+    /// <summary>
+    /// The holder can write until its client considers the permit lost. Only the floor decides in that case.
+    /// </summary>
     [Fact]
-    public async Task A_holder_whose_cluster_is_away_writes_beside_others()
+    public async Task A_holder_that_cannot_reach_its_cluster_can_still_write_alongside_other_holders()
     {
         await using TestCluster cluster = new();
         SemaphoreHandle earlier = await AcquireAsync(cluster);

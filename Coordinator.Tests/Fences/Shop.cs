@@ -2,7 +2,7 @@ using Microsoft.EntityFrameworkCore;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>The guarded table of a <see cref="FenceTest"/>, by Entity Framework Core.</summary>
+/// <summary>The Entity Framework Core context for the guarded table of a <see cref="FenceTest"/>.</summary>
 internal sealed class Shop(DbContextOptions<Shop> options) : DbContext(options)
 {
     public DbSet<Order> Orders => Set<Order>();

@@ -8,7 +8,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>One database behind two clusters, as staging beside production: the newer one grants higher tokens.</summary>
+/// <summary>
+/// Tests one database that two clusters use, such as staging and production. The newer cluster grants higher tokens.
+/// </summary>
 public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server), IDisposable
 {
     private const string Name = "orders/42";
@@ -21,7 +23,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     [InlineData(false, false)]
     [InlineData(true, true)]
     [InlineData(false, true)]
-    public async Task Holders_of_both_write_by_turns(bool isAsync, bool isEntityFramework)
+    public async Task Holders_from_both_clusters_can_write_alternately(bool isAsync, bool isEntityFramework)
     {
         LockHandle older = await _older.CreateClient().Locks.AcquireAllAsync([Name, "orders/7"]);
         LockHandle newer = await _newer.CreateClient().Locks.AcquireAsync(Name);
@@ -37,7 +39,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     }
 
     [Fact]
-    public async Task Permits_and_leaders_of_the_older_one_write_too()
+    public async Task Permit_holders_leaders_and_readers_from_the_older_cluster_can_also_write()
     {
         CoordinatorClient older = _older.CreateClient();
         CoordinatorClient newer = _newer.CreateClient();
@@ -55,7 +57,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_former_holder_of_the_older_one_that_knows_nothing_yet_is_refused(bool isAsync)
+    public async Task A_former_holder_from_the_older_cluster_is_rejected_before_it_learns_of_its_loss(bool isAsync)
     {
         CoordinatorClient other = _older.CreateClient("other");
         LockHandle former = new UnknowingLockHandle(await _older.CreateClient("former").Locks.AcquireAsync(Name));
@@ -70,7 +72,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     }
 
     [Fact]
-    public async Task Whoever_cannot_ask_his_cluster_is_refused_at_once_and_nothing_is_written_after_that()
+    public async Task A_holder_that_cannot_query_its_cluster_is_rejected_immediately_and_its_transaction_aborts()
     {
         LockHandle older = await _older.CreateClient().Locks.AcquireAsync(Name);
         await ShipAsync(await _newer.CreateClient().Locks.AcquireAsync(Name), "newer");
@@ -87,7 +89,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     }
 
     [Fact]
-    public async Task Nobody_waits_for_a_holder_whose_own_cluster_is_away()
+    public async Task A_holder_whose_cluster_is_unavailable_does_not_block_other_writers()
     {
         LockHandle older = await _older.CreateClient().Locks.AcquireAsync(Name);
         LockHandle newer = await _newer.CreateClient().Locks.AcquireAsync(Name);
@@ -103,9 +105,9 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
         Assert.Equal("newer again", await StateAsync());
     }
 
-    /// <summary>As for a database whose fences nobody with the right to do so has upgraded.</summary>
+    /// <summary>Covers a database whose fences have not been upgraded by a user with the required permission.</summary>
     [Fact]
-    public async Task Holders_of_both_write_behind_the_function_of_an_earlier_release()
+    public async Task Holders_from_both_clusters_can_write_with_the_fence_function_of_an_earlier_release()
     {
         await InstallVersion1Async();
         await ShipAsync(await _newer.CreateClient().Locks.AcquireAsync(Name), "newer");

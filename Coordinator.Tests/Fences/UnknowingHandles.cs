@@ -2,7 +2,10 @@ using Coordinator.Client;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>A holder whose client never hears of the loss. One that nobody refers to is released, so it keeps the first handle.</summary>
+/// <summary>
+/// A handle whose client never learns that the grant was lost. It keeps a reference to the original handle, which would
+/// be released if it were garbage collected.
+/// </summary>
 internal sealed class UnknowingLockHandle(LockHandle held) : LockHandle(held.Runtime, held.Holding)
 {
     public LockHandle Held => held;

@@ -5,8 +5,8 @@ using Coordinator.Client;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// A well-behaved client beside the hostile ones: it holds a lock for the whole run, and writes and reads a key in a
-/// loop. None of that may fail, and its requests stay quick, but for those during which the machine itself stood still.
+/// A well-behaved client that runs alongside the fuzzing clients. It holds a lock for the whole run, and writes and
+/// reads a key in a loop. No request may fail, and requests must stay fast except while the machine itself stalls.
 /// </summary>
 internal sealed class Bystander : IAsyncDisposable
 {
@@ -46,8 +46,8 @@ internal sealed class Bystander : IAsyncDisposable
 
     public bool HoldsItsLock => !_held.LostToken.IsCancellationRequested;
 
-    /// <summary>Ends the loop, and throws what it ran into.</summary>
-    /// <returns>The time within which 99 of 100 requests were answered.</returns>
+    /// <summary>Stops the loop and rethrows any error that it encountered.</summary>
+    /// <returns>The 99th percentile latency and the number of requests.</returns>
     public async Task<(TimeSpan P99, int Requests)> StopAsync()
     {
         await _stopping.CancelAsync();
@@ -84,7 +84,7 @@ internal sealed class Bystander : IAsyncDisposable
         long from = Stopwatch.GetTimestamp();
         await request();
         TimeSpan took = Stopwatch.GetElapsedTime(from);
-        // After a standstill the answer may come before the next beat.
+        // After a stall, the response can arrive before the next heartbeat detects the stall.
         if (Volatile.Read(ref _standstills) == standstills && Stopwatch.GetElapsedTime(Volatile.Read(ref _lastBeat)) < Standstill)
             _times.Add(took);
     }

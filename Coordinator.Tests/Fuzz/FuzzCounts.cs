@@ -3,7 +3,9 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>What came of the cases, so that a run in which nothing got through, or nothing was refused, is noticed.</summary>
+/// <summary>
+/// Counts the outcomes of the cases, to detect a run in which nothing succeeded or nothing was rejected.
+/// </summary>
 internal sealed class FuzzCounts
 {
     private readonly ConcurrentDictionary<string, int> _counts = new();

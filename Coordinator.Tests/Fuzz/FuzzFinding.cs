@@ -1,4 +1,4 @@
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>The silo did what no silo may do to any client, however hostile.</summary>
+/// <summary>Thrown when the server behaves in a way that no input may cause.</summary>
 internal sealed class FuzzFinding(string message) : Exception(message);

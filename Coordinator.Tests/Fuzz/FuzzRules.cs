@@ -7,10 +7,10 @@ using Google.Protobuf.Reflection;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>What holds of every answer, whatever was asked.</summary>
+/// <summary>The invariants that every response must satisfy, regardless of the request.</summary>
 internal static class FuzzRules
 {
-    // What the server below refuses before anything of the silo reads it (docs/http.md), without a body.
+    // The statuses that Kestrel returns without a body, before the request reaches Coordinator (docs/http.md).
     private static readonly HttpStatusCode[] OfTheServer =
     [
         HttpStatusCode.BadRequest, HttpStatusCode.RequestUriTooLong, HttpStatusCode.RequestHeaderFieldsTooLarge,
@@ -33,7 +33,9 @@ internal static class FuzzRules
             CheckProblem(answer);
     }
 
-    /// <summary>Every code in a frame, at whatever depth, is one that a client may see.</summary>
+    /// <summary>
+    /// Checks that every error code in a frame, at any depth, is a code that a client is allowed to see.
+    /// </summary>
     public static void Check(IMessage message)
     {
         foreach (FieldDescriptor field in message.Descriptor.Fields.InDeclarationOrder())
@@ -54,6 +56,6 @@ internal static class FuzzRules
         if (!Enum.TryParse(code, out ErrorCode known) || known is ErrorCode.Internal or ErrorCode.Ok)
             throw new FuzzFinding($"{(int)answer.Status} with the code {code}: {answer.Text}");
         if (problem.GetProperty("status").GetInt32() != (int)answer.Status || problem.GetProperty("detail").GetString() is null or "")
-            throw new FuzzFinding($"{(int)answer.Status} with another status in it, or no words: {answer.Text}");
+            throw new FuzzFinding($"{(int)answer.Status} has problem details with a different status or no detail text: {answer.Text}");
     }
 }

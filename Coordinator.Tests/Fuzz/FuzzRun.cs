@@ -3,8 +3,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// So many cases, from a seed, by several clients at the same time. A case is drawn from the seed and its own number
-/// alone, so that it can be sent again without those before it.
+/// Runs a number of seeded cases on several concurrent clients. Each case depends only on the seed and its own number,
+/// so it can be replayed without the preceding cases.
 /// </summary>
 internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes, int seed)
 {
@@ -20,7 +20,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
 
     public FuzzCounts Counts { get; } = new();
 
-    /// <summary>Each with what replays it.</summary>
+    /// <summary>The findings, each with the command that replays it.</summary>
     public IReadOnlyList<string> Findings => _findings;
 
     public async Task RunAsync(int first, int count)
@@ -35,7 +35,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
         ]);
     }
 
-    /// <summary>A single case, of either kind.</summary>
+    /// <summary>Replays a single HTTP or wire case.</summary>
     public async Task ReplayAsync(int number, bool wire)
     {
         await target.RenewSessionsAsync();

@@ -7,8 +7,8 @@ using Coordinator.Tests.Silo;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// The silo under test as its hostile clients see it: where it listens, a few live sessions to name in requests, and
-/// one session that belongs to somebody else and is never named.
+/// The server under test as the fuzzing clients see it: its address, a few live sessions to use in requests, and the
+/// bystander's session, which requests must never name.
 /// </summary>
 internal sealed class FuzzTarget(Uri address, long sparedSession)
 {
@@ -21,10 +21,10 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
 
     public int Port => address.Port;
 
-    /// <summary>Whether a case leaves the bystander's session alone, whatever its damage has made of it.</summary>
+    /// <summary>Returns whether a case, after mutation, avoids naming the bystander's session.</summary>
     public bool Spares(string text) => sparedSession == 0 || !_spared.IsMatch(text);
 
-    /// <summary>Makes the sessions anew: requests end them.</summary>
+    /// <summary>Creates new sessions, because fuzzed requests can end the existing ones.</summary>
     public async Task RenewSessionsAsync()
     {
         for (int i = 0; i < SessionCount; i++)

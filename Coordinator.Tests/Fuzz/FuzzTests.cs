@@ -10,9 +10,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Hostile clients against a real silo, with a well-behaved one beside them. COORDINATOR_FUZZ sets the number of cases, which
-/// then are new ones each time; COORDINATOR_FUZZ_SEED sets the seed, and COORDINATOR_FUZZ_CASE replays one case (scripts/fuzz
-/// does all of that).
+/// Fuzzes a real server while a well-behaved client uses it. COORDINATOR_FUZZ sets the number of cases and selects a
+/// random seed. COORDINATOR_FUZZ_SEED sets the seed, and COORDINATOR_FUZZ_CASE replays one case. scripts/fuzz sets
+/// these variables.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Processes")]
@@ -21,7 +21,8 @@ public sealed class FuzzTests(ITestOutputHelper output)
     private const int EverydayCases = 10_000;
     private const int EverydaySeed = 130_292;
 
-    // Of the silo to its database: peers that come and go have it open more. Clients' that leak are many more than that.
+    // The allowance for additional database connections, which the server opens as peers are added and removed. Leaked
+    // client sockets would far exceed it.
     private const int DatabaseSocketsMax = 10;
     private const long GrowthBytesMax = 256L * 1024 * 1024;
     private static readonly TimeSpan P99Max = TimeSpan.FromSeconds(2);
@@ -29,7 +30,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Whatever_is_sent_the_silo_answers_by_name_and_serves_the_others()
+    public async Task Any_input_gets_a_well_formed_response_and_other_clients_are_still_served()
     {
         int? longRun = RunSize.Find("COORDINATOR_FUZZ");
         int cases = longRun ?? EverydayCases;
@@ -71,14 +72,14 @@ public sealed class FuzzTests(ITestOutputHelper output)
         Assert.InRange(after.Sockets, 0, before.Sockets + DatabaseSocketsMax);
         string errors = string.Join("\n", Errors(silo.Output));
         Assert.True(errors.Length == 0, errors);
-        // A made-up index raises the alarm of a rollback, as it should; nothing else may.
+        // A fabricated index correctly raises the rollback alarm. No other critical event is allowed.
         Assert.DoesNotMatch(@"crit: [^\[]*\[(?!3024\])", silo.Output);
         AssertBothWays(run.Counts);
         await silo.StopAsync();
     }
 
     [Fact]
-    public async Task A_silo_that_fails_at_a_query_is_found_out()
+    public async Task The_fuzzer_detects_a_server_that_throws_during_a_query()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         silo.Group.Querying = _ => throw new InvalidOperationException("broken");
@@ -99,7 +100,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
     [InlineData(500, """{"code":"Internal","status":500,"detail":"x"}""", "application/problem+json")]
     [InlineData(404, """{"code":"KeyNotFound","status":400,"detail":"x"}""", "application/problem+json")]
     [InlineData(404, """{"code":"KeyNotFound","status":404,"detail":""}""", "application/problem+json")]
-    public void An_answer_without_a_name_is_found_out(int status, string body, string? type)
+    public void The_fuzzer_detects_an_error_response_without_valid_problem_details(int status, string body, string? type)
     {
         Dictionary<string, string> headers = [];
         if (type is not null)
@@ -108,7 +109,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
         Assert.Throws<FuzzFinding>(() => FuzzRules.Check(answer, isHead: false));
     }
 
-    /// <summary>Each with what follows it, which says what it is.</summary>
+    /// <summary>Returns each error in the log together with the following lines, which contain its details.</summary>
     private static IEnumerable<string> Errors(string log)
     {
         string[] lines = log.Split('\n');
@@ -116,7 +117,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
             .Select(one => string.Join('\n', lines.Skip(one.At).Take(6)));
     }
 
-    // The list is the router's own; nothing is asked of its gateway.
+    // The routes come from the real router. Its gateway is never called.
     private static IReadOnlyList<HttpRoute> Routes() => HttpTestSilo.CreateRouter().Routes;
 
     private static async Task<SiloUse> SettledAsync(int pid, SiloUse before)
@@ -138,7 +139,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
     private static void AssertBothWays(FuzzCounts counts)
     {
         foreach (string what in new[] { "HTTP 2xx", "HTTP 4xx", "HTTP closed", "wire answered", "wire refused", "wire left" })
-            Assert.True(counts[what] > 0, $"Nothing was \"{what}\": the cases are one-sided.");
+            Assert.True(counts[what] > 0, $"No case had the outcome \"{what}\". The generated cases are not varied enough.");
     }
 
 }

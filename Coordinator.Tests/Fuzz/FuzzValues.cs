@@ -1,6 +1,8 @@
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>Draws numbers, words and bytes: ordinary ones, so that requests get far, and those at the edges.</summary>
+/// <summary>
+/// Generates numbers, strings and bytes. It mixes ordinary values, which let requests pass validation, with edge cases.
+/// </summary>
 internal static class FuzzValues
 {
     private static readonly string[] OrdinaryNames =
@@ -37,7 +39,7 @@ internal static class FuzzValues
         _ => random.Next(1, 100),
     };
 
-    /// <summary>Mostly a few; now and then more than any limit allows.</summary>
+    /// <summary>Generates usually a few bytes, and occasionally more than any limit allows.</summary>
     public static byte[] Bytes(Random random)
     {
         byte[] bytes = new byte[random.Next(300) switch
@@ -51,7 +53,7 @@ internal static class FuzzValues
         return bytes;
     }
 
-    /// <summary>Changes a few bits or bytes, cuts off, repeats or inserts.</summary>
+    /// <summary>Mutates the input by flipping bits, or by truncating, repeating, inserting or removing bytes.</summary>
     public static byte[] Damage(byte[] bytes, Random random)
     {
         if (bytes.Length == 0)

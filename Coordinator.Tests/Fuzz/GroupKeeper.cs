@@ -3,15 +3,15 @@ using Coordinator.Client;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// An operator beside the hostile clients, who may add and remove peers as they like: brings the group back to three
-/// voters, so that what is measured at the end is what a group of three costs.
+/// Acts as an operator while the fuzzing clients add and remove peers. It returns the group to three voters, so that
+/// the final resource usage is that of a group of three.
 /// </summary>
 internal sealed class GroupKeeper(CoordinatorClient client)
 {
     private const int Voters = 3;
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How many peers the others had added or removed.</summary>
+    /// <summary>The number of membership changes made to undo those of the fuzzing clients.</summary>
     public int Repairs { get; private set; }
 
     public async Task RunAsync(CancellationToken stopping)
@@ -23,7 +23,7 @@ internal sealed class GroupKeeper(CoordinatorClient client)
         }
     }
 
-    /// <summary>Ends when the group has three peers, all voters.</summary>
+    /// <summary>Waits until the group has exactly three peers, all of them voters.</summary>
     public async Task RestoreAsync(TimeSpan patience)
     {
         using var hangs = new CancellationTokenSource(patience);
@@ -31,7 +31,8 @@ internal sealed class GroupKeeper(CoordinatorClient client)
             await Task.Delay(LookInterval, hangs.Token);
     }
 
-    /// <returns>Whether there was nothing to do.</returns>
+    /// <summary>Makes one membership change if necessary.</summary>
+    /// <returns><see langword="true"/> if no repair was needed.</returns>
     private async Task<bool> RepairAsync()
     {
         try
@@ -47,7 +48,7 @@ internal sealed class GroupKeeper(CoordinatorClient client)
         }
         catch (Exception e) when (e is CoordinatorException or CoordinatorOutcomeUnknownException or CoordinatorTimeoutException)
         {
-            // Another change is under way, or this one would cost the quorum now: the next look finds out.
+            // Another change is in progress, or this change would break the quorum. The next check retries.
         }
         return false;
     }

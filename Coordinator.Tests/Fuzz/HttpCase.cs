@@ -4,21 +4,28 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <param name="Framed">It is one whole request: exactly one answer comes, and the connection may go on.</param>
-/// <param name="Stalls">Its body never comes: the silo has to give up on it.</param>
+/// <summary>One fuzzed HTTP request.</summary>
+/// <param name="Framed">
+/// Whether the bytes are one complete request, which gets exactly one response and can leave the connection open.
+/// </param>
+/// <param name="Stalls">Whether the body never completes, so that the server must time out.</param>
 internal sealed record HttpCase(byte[] Bytes, bool Framed, bool Stalls)
 {
     public bool IsHead => Bytes.AsSpan().StartsWith("HEAD "u8);
 
     public string Text => Encoding.Latin1.GetString(Bytes);
 
-    /// <summary>A silo may hold such a request for long; its client leaves.</summary>
+    /// <summary>
+    /// Whether the server can legitimately keep the request open for a long time. The client then disconnects.
+    /// </summary>
     public bool MayWait => Text.Contains("wait", StringComparison.OrdinalIgnoreCase)
         || Text.Contains("watch", StringComparison.OrdinalIgnoreCase)
         || Text.Contains("observe", StringComparison.OrdinalIgnoreCase);
 }
 
-/// <summary>Draws requests from the list of routes, and then breaks the rules of HTTP, JSON and of the silo.</summary>
+/// <summary>
+/// Generates requests from the list of routes, and then violates the rules of HTTP, JSON and the Coordinator API.
+/// </summary>
 internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnlyList<HttpRoute> routes)
 {
     private readonly JsonSource _json = new(random, target.Sessions);
@@ -26,7 +33,7 @@ internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnly
     public HttpCase Draw()
     {
         HttpRoute route = random.Pick(routes);
-        // Each other leader costs everybody a moment: now and then is enough.
+        // Every leader change briefly delays all clients, so choose these routes rarely.
         if (route.Template.StartsWith("/v1/groups", StringComparison.Ordinal) && !random.OneIn(5))
             route = random.Pick(routes);
         string method = Method(route);
@@ -34,7 +41,7 @@ internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnly
         bool framed = AddHost(head) & AddOddHeaders(head);
         byte[] body = method is "GET" or "HEAD" && !random.OneIn(20) ? [] : Body(route);
         bool stalls = random.OneIn(4000);
-        // Slowness is an average: what came quickly at first buys time.
+        // The server's minimum data rate is an average, so a large initial burst would postpone the timeout.
         if (stalls)
             body = body[..Math.Min(body.Length, 100)];
         framed &= AddBody(head, ref body, stalls);
@@ -75,7 +82,7 @@ internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnly
         _ => $"{random.Next(1, 40)}",
     };
 
-    /// <summary>As a client would, or everything, or nothing, or what is not UTF-8.</summary>
+    /// <summary>Percent-encodes a name normally or completely, or returns an invalid encoding.</summary>
     private string Encode(string name)
     {
         int how = random.Next(12);

@@ -4,11 +4,11 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>One client that sends one HTTP case after another, and looks at what comes back.</summary>
+/// <summary>A client that sends HTTP cases one at a time and checks the responses.</summary>
 internal sealed class HttpLane(FuzzTarget target) : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-    // Kestrel answers nobody who has said that no more will come.
+    // Kestrel does not respond after the client has closed its sending side, so wait this long first.
     private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan WaitPatience = TimeSpan.FromMilliseconds(50);
 
@@ -23,7 +23,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
             return;
         if (sent.Framed)
         {
-            // A server may end a connection after any answer; whoever finds it closed asks again on another.
+            // A server can close a connection after any response. If the connection was closed, retry on a new one.
             bool reused = _tcp is not null;
             if (!await AskAsync(sent, reused, counts))
                 await AskAsync(sent, reused: false, counts);
@@ -34,8 +34,12 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
     }
 
-    /// <summary>One whole request gets one answer, on a connection that others used before it.</summary>
-    /// <returns>False when the connection that was <paramref name="reused"/> was closed already.</returns>
+    /// <summary>
+    /// Sends one complete request, possibly on a reused connection, and expects exactly one response.
+    /// </summary>
+    /// <returns>
+    /// <see langword="false"/> if the connection was <paramref name="reused"/> and had already been closed.
+    /// </returns>
     private async Task<bool> AskAsync(HttpCase sent, bool reused, FuzzCounts counts)
     {
         await ConnectAsync();
@@ -64,7 +68,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            throw new FuzzFinding($"No answer within {Patience.TotalSeconds} s.");
+            throw new FuzzFinding($"No response within {Patience.TotalSeconds} s.");
         }
         catch (EndOfStreamException e)
         {
@@ -72,18 +76,18 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (Exception e) when (e is IOException or SocketException)
         {
-            // A server that refuses a large body before it has come resets the connection.
+            // A server that rejects a large body before receiving all of it resets the connection.
             Drop();
             if (reused)
                 return false;
             if (sent.Bytes.Length < 32 * 1024)
-                throw new FuzzFinding($"The connection was reset without an answer: {e.Message}");
+                throw new FuzzFinding($"The connection was reset without a response: {e.Message}");
             counts.Closed();
         }
         return true;
     }
 
-    /// <summary>What is no whole request is answered or not, but the connection ends, and not by this side alone.</summary>
+    /// <summary>Sends a malformed request. A response is optional, but the server must close the connection.</summary>
     private async Task BreakAsync(HttpCase sent, FuzzCounts counts)
     {
         using TcpClient tcp = await target.ConnectAsync();
@@ -118,7 +122,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         {
             throw new FuzzFinding($"The connection is still open after {Patience.TotalSeconds} s.");
         }
-        // Kestrel also breaks off an answer to somebody who has said that no more will come.
+        // Kestrel also aborts a response if the client has closed its sending side.
         catch (EndOfStreamException e) when (!Volatile.Read(ref hasEnded))
         {
             throw new FuzzFinding(e.Message);
@@ -129,7 +133,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
     }
 
-    /// <summary>No more will be sent.</summary>
+    /// <summary>Closes the sending side of the connection.</summary>
     private static void End(TcpClient tcp)
     {
         try
@@ -138,7 +142,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // The silo was first.
+            // The server closed the connection first.
         }
     }
 
@@ -150,7 +154,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            // Refused before all of it was sent; the answer, if one came, is read by the other side of this lane.
+            // The server rejected the request before it was fully sent. The reading side handles any response.
         }
     }
 

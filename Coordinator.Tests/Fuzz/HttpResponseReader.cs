@@ -7,13 +7,14 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>Reads the answers on one connection, one after another.</summary>
+/// <summary>Reads consecutive HTTP responses from one connection.</summary>
 internal sealed class HttpResponseReader(NetworkStream stream)
 {
     private readonly byte[] _chunk = new byte[32 * 1024];
     private readonly ArrayBufferWriter<byte> _received = new();
 
-    /// <returns>Null at the end of the connection; throws what a reset throws.</returns>
+    /// <summary>Reads the next response. A connection reset throws.</summary>
+    /// <returns>The response, or <see langword="null"/> if the connection has ended.</returns>
     public async Task<HttpAnswer?> ReadAsync(bool isHead, CancellationToken deadline)
     {
         int end;
@@ -31,7 +32,7 @@ internal sealed class HttpResponseReader(NetworkStream stream)
         while (_received.WrittenCount < length)
         {
             if (!await ReceiveAsync(deadline))
-                throw new EndOfStreamException($"An answer ends after {_received.WrittenCount} of {length} bytes.");
+                throw new EndOfStreamException($"The response ended after {_received.WrittenCount} of {length} bytes.");
         }
 
         HttpAnswer answer = head with { Body = Received[..length].ToArray() };

@@ -7,8 +7,8 @@ using Google.Protobuf.Reflection;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Draws JSON bodies and query strings. A route's fields are those of the messages that are named most like it, so that
-/// a new route with its message in the contracts gets bodies that come near to being right.
+/// Generates JSON bodies and query strings. A route uses the fields of the contract messages whose names resemble it
+/// most, so a new route automatically gets nearly valid bodies.
 /// </summary>
 internal sealed class JsonSource(Random random, IReadOnlyList<long> sessions)
 {
@@ -97,7 +97,7 @@ internal sealed class JsonSource(Random random, IReadOnlyList<long> sessions)
         }
     }
 
-    // Times are seconds over HTTP.
+    // The HTTP API expresses durations in seconds.
     private static string JsonName(FieldDescriptor field) => field.Name.EndsWith("_us", StringComparison.Ordinal)
         ? $"{field.JsonName[..^2]}Seconds"
         : field.JsonName;

@@ -5,7 +5,8 @@ using Google.Protobuf.Reflection;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Draws messages of any type from its descriptor: what is added to the contracts is drawn without a change here.
+/// Generates protobuf messages of any type from their descriptors, so additions to the contracts are covered
+/// automatically.
 /// </summary>
 internal sealed class MessageSource(Random random, IReadOnlyList<long> sessions)
 {
@@ -41,7 +42,7 @@ internal sealed class MessageSource(Random random, IReadOnlyList<long> sessions)
             return;
         }
         if (field.IsMap)
-            throw new NotSupportedException($"{field.FullName}: maps are not drawn yet.");
+            throw new NotSupportedException($"{field.FullName}: generating map fields is not supported.");
         var list = (IList)field.Accessor.GetValue(message);
         for (int i = random.OneIn(200) ? 300 : random.Next(4); i > 0; i--)
             list.Add(Value(field, depth));
@@ -63,7 +64,7 @@ internal sealed class MessageSource(Random random, IReadOnlyList<long> sessions)
         _ => Number(field.Name),
     };
 
-    // Requests with only random numbers in them would all be refused at the door.
+    // Validation would reject nearly every request whose numbers are all random.
     private long Number(string field)
     {
         if (random.OneIn(4))

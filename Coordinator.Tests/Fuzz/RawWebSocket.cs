@@ -7,8 +7,8 @@ namespace Coordinator.Tests.Fuzz;
 internal enum Opcode { Continuation = 0, Text = 1, Binary = 2, Close = 8, Ping = 9, Pong = 10 }
 
 /// <summary>
-/// The client's side of a WebSocket (RFC 6455) that can break each of its rules. Frames are masked with zeros, so that
-/// what is sent can be read in a dump.
+/// A WebSocket client (RFC 6455) that can violate any rule of the protocol. Frames are masked with zeros, so that the
+/// sent bytes are readable in a dump.
 /// </summary>
 internal sealed class RawWebSocket : IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class RawWebSocket : IDisposable
         _stream = tcp.GetStream();
     }
 
-    /// <summary>How the connection ended.</summary>
+    /// <summary>A description of how the connection ended.</summary>
     public string End { get; private set; } = "";
 
     public static async Task<RawWebSocket> ConnectAsync(FuzzTarget target)
@@ -38,7 +38,7 @@ internal sealed class RawWebSocket : IDisposable
             head.Append((char)one[0]);
         }
         if (!head.ToString().StartsWith("HTTP/1.1 101 ", StringComparison.Ordinal))
-            throw new FuzzFinding($"A WebSocket was refused: {head}");
+            throw new FuzzFinding($"The WebSocket upgrade was rejected: {head}");
         return socket;
     }
 
@@ -65,7 +65,8 @@ internal sealed class RawWebSocket : IDisposable
 
     public async Task SendAsync(ReadOnlyMemory<byte> bytes) => await _stream.WriteAsync(bytes);
 
-    /// <returns>The payload of the next binary message, pings answered; null at a close or at the connection's end.</returns>
+    /// <summary>Receives the next binary message and responds to pings.</summary>
+    /// <returns>The payload, or <see langword="null"/> if the connection was closed or has ended.</returns>
     public async Task<byte[]?> ReceiveAsync(CancellationToken deadline)
     {
         MemoryStream message = new();
@@ -95,7 +96,7 @@ internal sealed class RawWebSocket : IDisposable
         }
     }
 
-    /// <summary>Ends the connection with a reset: nothing of the WebSocket's or TCP's good-byes is kept.</summary>
+    /// <summary>Resets the connection, skipping the closing handshakes of WebSocket and TCP.</summary>
     public void Reset()
     {
         _tcp.LingerState = new LingerOption(enable: true, seconds: 0);

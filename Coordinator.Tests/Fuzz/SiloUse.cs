@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>What a process takes of its machine, as the kernel tells it.</summary>
+/// <summary>The resident memory and socket count of a process, as the kernel reports them.</summary>
 internal readonly record struct SiloUse(long ResidentBytes, int Sockets)
 {
     public static SiloUse Of(int pid) => new(ResidentBytesOf(pid), SocketsOf(pid));

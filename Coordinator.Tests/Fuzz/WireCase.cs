@@ -5,11 +5,15 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <param name="Sent">WebSocket frames as bytes, or what was made of them.</param>
-/// <param name="Messages">The binary messages in it, as the silo has to understand them; null when it need not.</param>
-/// <param name="Fresh">On a connection of its own, without a hello.</param>
-/// <param name="Reads">False: answers are left unread until all has been sent.</param>
-/// <param name="Leaves">Ends the connection with a reset once all has been sent.</param>
+/// <summary>One fuzzed WebSocket case.</summary>
+/// <param name="Sent">The bytes of the WebSocket frames, possibly mutated.</param>
+/// <param name="Messages">
+/// The binary messages that the server must decode from the bytes, or <see langword="null"/> if the bytes are not valid
+/// WebSocket messages.
+/// </param>
+/// <param name="Fresh">Whether to use a new connection without a hello.</param>
+/// <param name="Reads">If <see langword="false"/>, responses stay unread until everything has been sent.</param>
+/// <param name="Leaves">Whether to reset the connection after everything has been sent.</param>
 internal sealed record WireCase(
     byte[] Sent, IReadOnlyList<byte[]>? Messages, bool Fresh = false, bool Reads = true, bool Leaves = false)
 {
@@ -18,12 +22,13 @@ internal sealed record WireCase(
         + $"{Sent.Length} bytes: {Convert.ToHexString(Sent.AsSpan(0, Math.Min(Sent.Length, 500)))}";
 }
 
-/// <summary>Draws messages of frames, and then breaks the rules of frames, fragments and WebSockets.</summary>
+/// <summary>Generates wire messages, and then violates the rules of frames, fragments and WebSockets.</summary>
 internal sealed class WireCaseSource(Random random, FuzzTarget target)
 {
     private readonly MessageSource _messages = new(random, target.Sessions);
 
-    /// <param name="nextId">A correlation id that is not open on the connection, nor are those after it.</param>
+    /// <summary>Generates one case.</summary>
+    /// <param name="nextId">The first correlation id from which all ids are unused on the connection.</param>
     public WireCase Draw(long nextId)
     {
         WireCase drawn = random.Next(100) switch
@@ -53,7 +58,7 @@ internal sealed class WireCaseSource(Random random, FuzzTarget target)
     private ClientFrame DrawFrame(long id)
     {
         ClientFrame frame = _messages.Draw<ClientFrame>();
-        // Each other leader costs everybody a moment: now and then is enough.
+        // Every leader change briefly delays all clients, so send cluster changes rarely.
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster && !random.OneIn(10))
             frame.Cluster.Describe = new DescribeGroup();
         if (!random.OneIn(30))
@@ -83,7 +88,9 @@ internal sealed class WireCaseSource(Random random, FuzzTarget target)
         return message;
     }
 
-    /// <summary>Of one frame or of several, whole or not, in order or not, too many, within each other.</summary>
+    /// <summary>
+    /// Generates the fragments of one or more frames. They can be incomplete, out of order, too numerous or nested.
+    /// </summary>
     private IEnumerable<byte[]> Fragments(long nextId)
     {
         List<Fragment> pieces = [];
@@ -106,7 +113,7 @@ internal sealed class WireCaseSource(Random random, FuzzTarget target)
         return pieces.Select(piece => Frame(new ClientFrame { Fragment = piece }));
     }
 
-    /// <summary>A message in several WebSocket frames, a ping between them.</summary>
+    /// <summary>Splits a message into two WebSocket frames with a ping between them.</summary>
     private WireCase Pieces(byte[] message)
     {
         int at = random.Next(message.Length);
@@ -119,7 +126,9 @@ internal sealed class WireCaseSource(Random random, FuzzTarget target)
             [message]);
     }
 
-    /// <summary>More requests than may be open, whose answers nobody takes for a while.</summary>
+    /// <summary>
+    /// Generates more requests than the open request limit allows, and leaves their responses unread for a while.
+    /// </summary>
     private WireCase Flood(long nextId)
     {
         IEnumerable<ClientFrame> queries = Enumerable.Range(0, random.Next(1, 4000))

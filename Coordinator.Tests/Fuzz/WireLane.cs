@@ -6,12 +6,13 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// One client that sends one case after another at /v1/connect. Each frame that asks something is answered, or the
-/// connection ends with a failure that has a code.
+/// A client that sends cases one at a time to /v1/connect. Every request frame must get a response, or the connection
+/// must end with a failure that has an error code.
 /// </summary>
 internal sealed class WireLane(FuzzTarget target) : IDisposable
 {
-    // Far from anything that is drawn; a request under it, sent last, shows that all before it was read.
+    // The marker id is far from any generated id. The marker request is sent last, so its response proves that the
+    // server read everything before it.
     private const long MarkerBase = 1L << 61;
     private static readonly Query MarkerQuery = new() { Serializable = true, GetConfig = new GetConfig { Key = "marker" } };
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -22,7 +23,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
     private FrameDecoder<ServerFrame> _answers = FrameDecoder.ForClient();
     private FrameDecoder<ClientFrame> _model = FrameDecoder.ForSilo();
 
-    /// <summary>The next case's correlation ids begin above it.</summary>
+    /// <summary>The correlation ids of the next case start above this value.</summary>
     public long NextId { get; private set; } = 1;
 
     public void Dispose() => _socket?.Dispose();
@@ -36,7 +37,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         HashSet<long> expected = Expected(sent, out bool spares);
         if (!spares)
         {
-            // The model has seen what the silo has not.
+            // The model decoder has consumed a case that is not sent, so discard the connection.
             Drop();
             return;
         }
@@ -59,7 +60,9 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         counts.Add(goesOn ? "wire answered" : "wire refused");
     }
 
-    /// <summary>The correlation ids that have to be answered, by the contract's own decoder.</summary>
+    /// <summary>
+    /// Returns the correlation ids that must get a response, according to the production frame decoder.
+    /// </summary>
     private HashSet<long> Expected(WireCase sent, out bool spares)
     {
         HashSet<long> expected = [];
@@ -90,7 +93,8 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
             _ => false,
         });
 
-    /// <returns>False when the connection has ended as it may.</returns>
+    /// <summary>Reads responses until all expected ones have arrived.</summary>
+    /// <returns><see langword="false"/> if the connection ended in a permitted way.</returns>
     private async Task<bool> ReadAsync(HashSet<long> expected, bool understood)
     {
         using CancellationTokenSource deadline = new(understood ? Patience : BrokenPatience);
@@ -104,7 +108,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
                     return failed || !understood ? false : throw new FuzzFinding($"The connection ended without a failure: {_socket.End}");
                 List<ServerFrame> frames = [];
                 if (_answers.Decode(message, frames) is { } error)
-                    throw new FuzzFinding($"What the silo sent is no message: {error.Message}");
+                    throw new FuzzFinding($"The server sent a message that cannot be decoded: {error.Message}");
                 foreach (ServerFrame frame in frames)
                 {
                     FuzzRules.Check(frame);
@@ -117,13 +121,13 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException) when (!understood)
         {
-            // The silo waits for the rest of a frame, and the marker was taken for a part of it.
+            // The server is waiting for the rest of a frame, and consumed the marker as part of it.
             return false;
         }
         catch (OperationCanceledException)
         {
             throw new FuzzFinding(
-                $"Not answered within {Patience.TotalSeconds} s: {string.Join(", ", expected.Take(10))}{(marker == 0 ? "" : ", the marker")}.");
+                $"No response within {Patience.TotalSeconds} s for: {string.Join(", ", expected.Take(10))}{(marker == 0 ? "" : ", the marker")}.");
         }
     }
 
@@ -147,7 +151,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            // Refused already, or left: the reading side sees why.
+            // The connection was already rejected or reset. The reading side reports the reason.
         }
     }
 

@@ -7,11 +7,11 @@ namespace Coordinator.Tests.Installation;
 
 public sealed class ChildProgramTests
 {
-    /// <summary>As pg_ctl on Windows, whose server inherits its output.</summary>
+    /// <summary>Simulates pg_ctl on Windows, whose server process inherits its output handles.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_program_ends_though_what_it_has_started_holds_its_output_open(bool leavesServer)
+    public async Task A_program_completes_even_if_its_child_process_keeps_the_output_open(bool leavesServer)
     {
         if (OperatingSystem.IsWindows())
             return;

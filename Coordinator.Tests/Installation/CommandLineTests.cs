@@ -10,7 +10,7 @@ public sealed class CommandLineTests
     [InlineData("--listen", "http://127.0.0.1:1")]
     [InlineData("--data=./x")]
     [InlineData("--Coordinator:Peers", "3", "--Logging:LogLevel:Default=Debug")]
-    public void What_is_known_passes(params string[] args) => CommandLine.Check(args);
+    public void Known_options_are_accepted(params string[] args) => CommandLine.Check(args);
 
     [Theory]
     [InlineData("--ConnectionString:Coordinator=Host=db;Password=SECRET")]
@@ -24,7 +24,7 @@ public sealed class CommandLineTests
     [InlineData("recover", "plan", "--database:postgres://me:SECRET@db/app", "x")]
     [InlineData("recover", "rebuild", "--database", "Host=db", "Password=SECRET")]
     [InlineData("snapshot", "save", "--database", "Host=db;Password=SECRET")]
-    public async Task A_password_in_a_wrong_place_is_not_repeated(params string[] args)
+    public async Task A_misplaced_password_is_not_echoed_in_the_error_message(params string[] args)
     {
         StartupException refusal = await Assert.ThrowsAsync<StartupException>(async () =>
         {
@@ -63,7 +63,7 @@ public sealed class CommandLineTests
     [InlineData(true, "-v")]
     [InlineData(true, "version")]
     [InlineData(false, "--listen", "version")]
-    public void The_version_is_asked_for_alone(bool asks, params string[] args)
+    public void The_version_is_printed_only_if_it_is_the_sole_argument(bool asks, params string[] args)
     {
         Assert.Equal(asks, CommandLine.AsksForVersion(args));
         Assert.Matches(@"^Coordinator \d+\.\d+\.\d+\S*$", ProgramVersion.Line);
@@ -74,6 +74,6 @@ public sealed class CommandLineTests
     [InlineData("data")]
     [InlineData("--data")]
     [InlineData("--Coordinatr:Peers", "3")]
-    public void What_would_be_passed_over_is_refused(params string[] args) =>
+    public void Arguments_that_would_be_silently_ignored_are_rejected(params string[] args) =>
         Assert.Equal(ExitCode.BadOptions, Assert.Throws<StartupException>(() => CommandLine.Check(args)).ExitCode);
 }

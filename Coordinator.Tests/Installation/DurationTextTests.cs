@@ -2,7 +2,7 @@ using Coordinator.Client.Settings;
 
 namespace Coordinator.Tests.Installation;
 
-/// <summary>One reader for options of a silo, arguments of coordctl and a client's settings.</summary>
+/// <summary>Tests the duration parser that server options, coordctl arguments and client settings share.</summary>
 public sealed class DurationTextTests
 {
     [Theory]
@@ -24,11 +24,11 @@ public sealed class DurationTextTests
     [InlineData("00:00:.5", "00:00:00.5")]
     [InlineData("00:00:005", "00:00:05")]
     [InlineData("-00:00:00", "00:00:00")]
-    // .NET takes the first number of these for days.
+    // .NET would interpret the first number of these values as days.
     [InlineData("24:00:00", "1.00:00:00")]
     [InlineData("24:00", "1.00:00:00")]
     [InlineData("100:00:00", "4.04:00:00")]
-    public void A_duration_is_read_as_people_write_it(string text, string expected) =>
+    public void Common_duration_formats_are_parsed(string text, string expected) =>
         Assert.Equal(TimeSpan.Parse(expected, System.Globalization.CultureInfo.InvariantCulture), DurationText.Parse(text));
 
     [Theory]
@@ -43,5 +43,5 @@ public sealed class DurationTextTests
     [InlineData("00:60:00")]
     [InlineData("1.24:00:00")]
     [InlineData("")]
-    public void What_is_no_duration_is_none(string text) => Assert.Null(DurationText.Parse(text));
+    public void An_invalid_duration_parses_as_null(string text) => Assert.Null(DurationText.Parse(text));
 }

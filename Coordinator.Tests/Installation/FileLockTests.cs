@@ -9,7 +9,7 @@ public sealed class FileLockTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void Any_number_share_a_lock_or_one_has_it_alone()
+    public void A_file_lock_is_either_shared_by_many_or_held_exclusively_by_one()
     {
         string path = Path.Combine(_folder, "lock");
         using (FileStream alone = FileLock.TryTake(path)!)
@@ -28,24 +28,24 @@ public sealed class FileLockTests : IDisposable
     }
 
     [Fact]
-    public void A_file_is_opened_so_that_its_lock_holds_on_a_network_file_system_too()
+    public void A_file_is_opened_with_the_access_that_locking_on_a_network_file_system_requires()
     {
         string path = Path.Combine(_folder, "lock");
         using (FileStream alone = FileLock.TryTake(path)!)
         {
-            // NFS refuses an exclusive lock otherwise.
+            // NFS rejects an exclusive lock on a file that is not open for writing.
             Assert.True(alone.CanWrite);
         }
 
-        // And .NET asks for no shared lock there on a file that may be written.
+        // On NFS, .NET does not take a shared lock on a file that is open for writing.
         using FileStream shared = FileLock.TryShare(path)!;
         Assert.False(shared.CanWrite);
     }
 
     [Fact]
-    public void Who_may_only_read_the_file_can_lock_it_all_the_same()
+    public void A_read_only_file_can_still_be_locked()
     {
-        // Root may write whatever the mode says.
+        // Root can write regardless of the file mode.
         if (OperatingSystem.IsWindows() || Environment.IsPrivilegedProcess)
             return;
         string path = Path.Combine(_folder, "lock");

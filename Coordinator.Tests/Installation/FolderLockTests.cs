@@ -9,7 +9,7 @@ public sealed class FolderLockTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_held_folder_is_refused_with_its_name_and_its_holder()
+    public void A_locked_folder_is_rejected_with_its_path_and_the_pid_of_its_holder()
     {
         using FolderLock held = FolderLock.Take(_folder);
         StartupException refusal = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));
@@ -19,14 +19,14 @@ public sealed class FolderLockTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_let_go_can_be_taken_again()
+    public void A_released_folder_can_be_locked_again()
     {
         FolderLock.Take(_folder).Dispose();
         FolderLock.Take(_folder).Dispose();
     }
 
     [Fact]
-    public void A_full_disk_is_not_taken_for_another_silo()
+    public void A_full_disk_is_not_reported_as_a_folder_in_use()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -36,13 +36,13 @@ public sealed class FolderLockTests : IDisposable
         Assert.Equal(ExitCode.Failed, refusal.ExitCode);
         Assert.Contains("No space left", refusal.Message, StringComparison.Ordinal);
 
-        // And it has let go.
+        // The failed attempt released the lock.
         File.Delete(holder);
         FolderLock.Take(_folder).Dispose();
     }
 
     [Fact]
-    public void A_data_folder_under_a_file_is_refused_by_name()
+    public void A_data_directory_below_a_file_is_rejected_with_the_path()
     {
         string file = Path.Combine(_folder, "file");
         File.WriteAllText(file, "");

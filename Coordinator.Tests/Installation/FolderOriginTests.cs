@@ -6,7 +6,9 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Installation;
 
-/// <summary>A data folder that was copied with its times, as "cp -a" and backups do it.</summary>
+/// <summary>
+/// Tests the detection of a data directory that was copied with its timestamps, as "cp -a" and backup tools do.
+/// </summary>
 public sealed class FolderOriginTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("origin-test-").FullName;
@@ -18,7 +20,7 @@ public sealed class FolderOriginTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_copy_is_named_once_and_a_folder_that_was_moved_is_none()
+    public void A_copy_is_reported_once_and_a_moved_folder_is_not_a_copy()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -39,7 +41,7 @@ public sealed class FolderOriginTests : IDisposable
     }
 
     [Fact]
-    public void Beside_the_silo_that_it_was_copied_from_it_is_refused()
+    public void A_copy_is_rejected_while_the_original_server_is_running()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -54,7 +56,7 @@ public sealed class FolderOriginTests : IDisposable
     }
 
     [Fact]
-    public void A_silo_that_joins_with_a_copy_does_not_take_the_one_that_runs_for_its_own_former_self()
+    public void A_silo_that_joins_with_a_copied_folder_does_not_mistake_the_original_for_its_predecessor()
     {
         if (!OperatingSystem.IsLinux())
             return;

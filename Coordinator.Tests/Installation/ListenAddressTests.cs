@@ -11,7 +11,7 @@ public sealed class ListenAddressTests
     [InlineData("HTTP://*:80", "[::]:80")]
     [InlineData("http://0.0.0.0:80", "0.0.0.0:80")]
     [InlineData("HTTPS://127.0.0.1:7400", "127.0.0.1:7400")]
-    public void An_address_is_read(string text, string endpoint) =>
+    public void A_valid_address_is_parsed(string text, string endpoint) =>
         Assert.Equal(endpoint, ListenAddress.Parse(text)?.ToString());
 
     [Theory]
@@ -25,5 +25,5 @@ public sealed class ListenAddressTests
     [InlineData("http://127.1:7400")]
     [InlineData("http://silo.example:7400")]
     [InlineData("http://::1:7400")]
-    public void What_is_no_address_is_refused(string text) => Assert.Null(ListenAddress.Parse(text));
+    public void An_invalid_address_is_rejected(string text) => Assert.Null(ListenAddress.Parse(text));
 }

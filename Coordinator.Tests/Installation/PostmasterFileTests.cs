@@ -7,7 +7,7 @@ public sealed class PostmasterFileTests
     private const string Complete = "6636\n/data/cluster\n1795221499\n5432\n/tmp/s\n\n 11657448         4\nready   \n";
 
     [Fact]
-    public void A_complete_file_is_read()
+    public void A_complete_file_is_parsed()
     {
         PostmasterFile file = PostmasterFile.Parse(Complete)!;
         Assert.Equal(
@@ -18,7 +18,7 @@ public sealed class PostmasterFileTests
     }
 
     [Fact]
-    public void Cut_off_anywhere_it_is_never_ready_and_never_misread()
+    public void A_truncated_file_is_never_ready_and_never_misparsed()
     {
         for (int length = 0; length < Complete.Length - "   \n".Length; length++)
         {
@@ -29,7 +29,7 @@ public sealed class PostmasterFileTests
     }
 
     [Fact]
-    public void The_file_of_a_stranger_keeps_all_but_its_pid()
+    public void Replacing_a_stale_pid_keeps_the_rest_of_the_file()
     {
         string folder = Directory.CreateTempSubdirectory("pid-test-").FullName;
         try
@@ -52,6 +52,6 @@ public sealed class PostmasterFileTests
     [InlineData("postgres: checkpointer ", false)]
     [InlineData("", false)]
     [InlineData("/usr/bin/postgres\0-D\0/var/lib/other", null)]
-    public void Where_only_its_command_line_can_be_read_a_process_may_be_the_server(string commandLine, bool? isServer) =>
+    public void A_process_can_be_identified_as_the_server_from_its_command_line_alone(string commandLine, bool? isServer) =>
         Assert.Equal(isServer, Postmaster.IsNamedIn(commandLine, PostmasterFile.Parse(Complete)!));
 }

@@ -5,7 +5,7 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Tests.Installation;
 
-/// <summary>The search, among stand-ins that only know their version.</summary>
+/// <summary>Tests the search for PostgreSQL binaries, using stub programs that only print their version.</summary>
 public sealed class ProgramSearchTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("search-test-").FullName;
@@ -13,7 +13,7 @@ public sealed class ProgramSearchTests : IDisposable
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     [Fact]
-    public async Task The_newest_of_the_usual_folders_is_taken_by_number_not_by_spelling()
+    public async Task The_newest_standard_folder_is_chosen_by_numeric_version()
     {
         Install("usual/9.6/bin", "9.6.24");
         Install("usual/15/bin", "15.4");
@@ -22,7 +22,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task Path_comes_before_the_usual_folders()
+    public async Task PATH_takes_precedence_over_the_standard_folders()
     {
         Install("usual/17/bin", "17.1");
         string onPath = Install("path", "15.4");
@@ -30,7 +30,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task A_link_on_path_leads_to_its_neighbours()
+    public async Task A_symbolic_link_on_PATH_resolves_to_the_folder_of_its_target()
     {
         string real = Install("real", "15.4");
         string links = Directory.CreateDirectory(Path.Combine(_root, "links")).FullName;
@@ -39,7 +39,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task An_old_data_folder_gets_the_version_that_made_it()
+    public async Task An_existing_data_directory_uses_the_version_that_created_it()
     {
         string old = Install("usual/14/bin", "14.9");
         Install("usual/17/bin", "17.1");
@@ -47,7 +47,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task An_old_data_folder_without_its_version_is_refused_by_both_numbers()
+    public async Task A_data_directory_whose_version_is_not_installed_is_rejected_with_both_versions()
     {
         Install("usual/17/bin", "17.1");
         StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => FindAsync(dataMajor: 14));
@@ -57,7 +57,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task The_option_is_the_only_place_looked_at()
+    public async Task A_configured_folder_is_the_only_place_searched()
     {
         Install("usual/17/bin", "17.1");
         string chosen = Install("chosen", "15.4");
@@ -66,7 +66,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task What_is_too_old_or_incomplete_is_not_taken()
+    public async Task Outdated_or_incomplete_installations_are_not_used()
     {
         Install("usual/13/bin", "13.9");
         File.Delete(Path.Combine(Install("usual/16/bin", "16.1"), "pg_ctl"));
@@ -77,7 +77,7 @@ public sealed class ProgramSearchTests : IDisposable
     [Theory]
     [InlineData("postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)", "15.18")]
     [InlineData("postgres (PostgreSQL) 18beta1", "18.0")]
-    public void A_version_is_read(string output, string version) =>
+    public void The_version_is_parsed_from_the_program_output(string output, string version) =>
         Assert.Equal(version, ProgramSearch.ParseVersion(output)?.ToString());
 
     private Task<PostgresPrograms> FindAsync(string? option = null, string? path = null, int? dataMajor = null) =>
@@ -100,7 +100,10 @@ public sealed class ProgramSearchTests : IDisposable
         return full;
     }
 
-    /// <summary>It does not while a process that another test has just started still has the file open, as this one had.</summary>
+    /// <summary>
+    /// Waits until the program can be executed. Execution fails while a process that another test just forked still has
+    /// the inherited file handle open.
+    /// </summary>
     private static void WaitUntilItStarts(string program)
     {
         const int TextFileBusy = 26;

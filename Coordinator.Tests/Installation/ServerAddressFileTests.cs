@@ -3,7 +3,9 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Tests.Installation;
 
-/// <summary>Where the private server of a data folder is looked for; none runs here.</summary>
+/// <summary>
+/// Tests the file that records the address of a data directory's private PostgreSQL. No server runs in these tests.
+/// </summary>
 public sealed class ServerAddressFileTests : IAsyncLifetime
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("address-").FullName;
@@ -27,7 +29,7 @@ public sealed class ServerAddressFileTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_server_that_others_use_in_another_container_is_left_alone()
+    public async Task A_server_that_is_in_use_in_another_container_is_not_taken_over()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -37,14 +39,14 @@ public sealed class ServerAddressFileTests : IAsyncLifetime
         StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => ChooseAsync(isUsed: true));
         Assert.Equal(ExitCode.DataFolderInUse, refusal.ExitCode);
 
-        // The container is gone, and another one has its volume.
+        // The container is gone, and another container has mounted its volume.
         Assert.Equal(_address, await ChooseAsync(isUsed: false));
         Assert.Equal(note, await File.ReadAllLinesAsync(Note));
         Assert.Equal(_address, await ChooseAsync(isUsed: true));
     }
 
     [Fact]
-    public async Task The_note_of_an_earlier_program_is_taken_as_it_is()
+    public async Task An_address_file_from_an_earlier_version_is_accepted()
     {
         string[] note = [_address.Host, $"{_address.Port}", _folder];
         await File.WriteAllLinesAsync(Note, note);

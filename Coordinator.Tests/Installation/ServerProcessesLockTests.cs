@@ -6,13 +6,13 @@ namespace Coordinator.Tests.Installation;
 public sealed class ServerProcessesLockTests
 {
     [Fact]
-    public async Task Processes_of_a_server_count_where_they_cannot_be_seen_and_until_the_last_has_ended()
+    public async Task Server_processes_in_another_container_are_detected_until_the_last_one_exits()
     {
         if (!OperatingSystem.IsLinux())
             return;
         string folder = Directory.CreateTempSubdirectory("server-lock-").FullName;
         var processes = new ServerProcessesLock(folder);
-        // One of an earlier server hangs, and the next one is started all the same.
+        // A process of an earlier server hangs, and the next server is started anyway.
         using Process first = Start(processes, folder, "first"), second = Start(processes, folder, "second");
         try
         {
@@ -21,7 +21,7 @@ public sealed class ServerProcessesLockTests
                 await Task.Delay(10, patience.Token);
             Assert.False(processes.AreElsewhere);
 
-            // As in another container.
+            // Pretend that the processes run in another container.
             await File.WriteAllTextAsync(Path.Combine(folder, "postgres.server.space"), "another", patience.Token);
             Assert.True(processes.AreElsewhere);
             first.Kill(entireProcessTree: true);

@@ -14,7 +14,7 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>An Aspire application as its model says it: what a silo and a project that refers to it are told.</summary>
+/// <summary>Tests the Aspire application model: the settings that a server and a referencing project receive.</summary>
 public sealed class AspireTests
 {
     private const string Token = "a-token-that-nobody-guesses";
@@ -22,7 +22,7 @@ public sealed class AspireTests
     private readonly IDistributedApplicationBuilder _builder = DistributedApplication.CreateBuilder(new DistributedApplicationOptions { DisableDashboard = true });
 
     [Fact]
-    public async Task One_reference_gives_a_program_the_settings_that_its_client_reads()
+    public async Task WithReference_provides_the_settings_that_the_client_reads()
     {
         IResourceBuilder<CoordinatorResource> coordinator = _builder.AddCoordinator("coordinator", token: GivenToken());
         Allocate(coordinator);
@@ -40,7 +40,7 @@ public sealed class AspireTests
     }
 
     [Fact]
-    public async Task A_container_is_told_options_with_which_a_silo_starts()
+    public async Task A_container_receives_valid_server_options()
     {
         IResourceBuilder<CoordinatorResource> coordinator = _builder.AddCoordinator("coordinator", token: GivenToken()).WithDataVolume("kept");
         Allocate(coordinator);
@@ -56,7 +56,7 @@ public sealed class AspireTests
     }
 
     [Fact]
-    public async Task A_program_listens_where_Aspire_wants_it_and_keeps_its_data_with_the_application()
+    public async Task An_executable_listens_on_the_Aspire_endpoint_and_stores_its_data_under_the_app_host()
     {
         IResourceBuilder<CoordinatorProgramResource> coordinator = _builder.AddCoordinatorProgram("coordinator", "silo/Coordinator.Silo.dll", token: GivenToken());
         Allocate(coordinator);
@@ -72,7 +72,7 @@ public sealed class AspireTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Whoever_is_sent_there_by_Aspire_may_call_it_by_the_name_that_he_was_given(bool isContainer)
+    public async Task Every_host_name_that_Aspire_gives_to_callers_is_allowed(bool isContainer)
     {
         IResourceBuilder<IResourceWithEndpoints> coordinator = isContainer
             ? _builder.AddCoordinator("coordinator", token: GivenToken()).WithContainerNetworkAlias("locks")
@@ -96,7 +96,7 @@ public sealed class AspireTests
     }
 
     [Fact]
-    public async Task A_token_that_is_made_is_long_enough_for_a_silo()
+    public async Task A_generated_token_is_long_enough_for_the_server()
     {
         string? token = await _builder.AddCoordinator("coordinator").Resource.Token.GetValueAsync(CancellationToken.None);
         Assert.InRange(token!.Length, 20, 200);
@@ -105,7 +105,7 @@ public sealed class AspireTests
 
     private IResourceBuilder<ParameterResource> GivenToken() => _builder.AddParameter("token", Token, secret: true);
 
-    /// <summary>As the orchestrator does when the application starts.</summary>
+    /// <summary>Allocates the endpoint, as the orchestrator does when the application starts.</summary>
     private static void Allocate<T>(IResourceBuilder<T> resource)
         where T : IResourceWithEndpoints => resource.WithEndpoint(
             "http", endpoint => endpoint.AllocatedEndpoint = new AllocatedEndpoint(endpoint, "localhost", 4711, targetPortExpression: "4712"));

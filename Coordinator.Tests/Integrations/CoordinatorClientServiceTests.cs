@@ -12,7 +12,7 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>The client as a service: its options as people write them, its life, and its health.</summary>
+/// <summary>Tests the client as a registered service: option binding, lifetime and health checks.</summary>
 public sealed class CoordinatorClientServiceTests
 {
     private const string Nowhere = "http://127.0.0.1:1";
@@ -23,11 +23,11 @@ public sealed class CoordinatorClientServiceTests
     [InlineData("sessionttl", "00:00:30")]
     [InlineData("SESSIONTTL", " 0.5m\r\n")]
     [InlineData("SessionTtl", "'30000ms'")]
-    public void A_time_is_read_as_people_write_it(string name, string value) =>
+    public void Common_duration_formats_are_bound(string name, string value) =>
         Assert.Equal(TimeSpan.FromSeconds(30), Read((name, value)).SessionTtl);
 
     [Fact]
-    public void Addresses_are_a_list_or_one_text()
+    public void Endpoints_can_be_a_list_or_a_single_delimited_string()
     {
         string[] expected = ["http://a:7400", "https://b:7400"];
         Assert.Equal(expected, Read(("Endpoints:0", expected[0]), ("Endpoints:1", expected[1])).Endpoints);
@@ -39,7 +39,7 @@ public sealed class CoordinatorClientServiceTests
     [InlineData("Endpoints:0", "Endpoints")]
     [InlineData("Endpoints", "Endpoints:0")]
     [InlineData("Endpoints", "Endpoints")]
-    public void Addresses_of_a_later_source_take_the_place_of_those_before(string inFile, string inEnvironment)
+    public void Endpoints_from_a_later_source_replace_those_from_earlier_sources(string inFile, string inEnvironment)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Configuration.AddInMemoryCollection([new($"Coordinator:{inFile}", "http://development:7400")]);
@@ -71,7 +71,7 @@ public sealed class CoordinatorClientServiceTests
 
         object? read = null;
         using IHost host = Build(
-            // Before they are checked: whether this value is possible is another matter.
+            // Read and reset the value before validation, because its validity does not matter here.
             services => services.Configure<CoordinatorClientOptions>(options =>
             {
                 read = option.GetValue(options);
@@ -90,7 +90,7 @@ public sealed class CoordinatorClientServiceTests
     [InlineData("OpenRequestsMax", "0", "Service:Coordinator: OpenRequestsMax has to be from 1 to 1024. It is 0.")]
     [InlineData("Endpoints", "db:7400", "Service:Coordinator: Endpoints: \"db:7400\" is not an http or https address")]
     [InlineData("CertificateAuthority", "/none/ca.pem", "Service:Coordinator: CertificateAuthority: ")]
-    public async Task A_host_with_a_bad_option_does_not_start_and_says_which_one_it_is(string name, string value, string message)
+    public async Task An_invalid_option_fails_host_startup_and_is_named_in_the_error(string name, string value, string message)
     {
         using IHost host = Build(section: [(name, value)]);
 
@@ -100,7 +100,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task The_client_logs_with_the_application_and_ends_with_the_host()
+    public async Task The_client_uses_the_application_logger_and_is_disposed_with_the_host()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         RecordedLog log = new();
@@ -121,7 +121,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task Each_cluster_has_a_client_under_its_key()
+    public async Task Each_keyed_client_connects_to_its_own_cluster()
     {
         await using FakeSilo first = await FakeSilo.StartAsync();
         await using FakeSilo second = await FakeSilo.StartAsync();
@@ -139,7 +139,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task A_cluster_that_is_away_makes_an_instance_unready_and_leaves_it_live()
+    public async Task An_unavailable_cluster_fails_the_readiness_check_but_not_the_liveness_check()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         using IHost host = Build(
@@ -160,7 +160,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task A_cluster_that_answers_that_the_key_may_not_be_read_serves()
+    public async Task A_PermissionDenied_response_counts_as_healthy()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         silo.Intercept = (frame, answers) => frame.Query is not null && answers.TryWrite(new ServerFrame
@@ -176,7 +176,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task An_application_whose_calls_all_wait_for_locks_is_ready()
+    public async Task An_application_at_its_open_request_limit_with_lock_waits_is_still_ready()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address), ("OpenRequestsMax", "1")]);
@@ -193,7 +193,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task A_client_that_has_ended_makes_its_process_be_restarted()
+    public async Task A_disposed_client_fails_the_liveness_check()
     {
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator());
         await host.Services.GetRequiredService<CoordinatorClient>().DisposeAsync();

@@ -20,7 +20,9 @@ using Microsoft.FeatureManagement;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Settings of an application that come from a cluster, and follow it.</summary>
+/// <summary>
+/// Tests the configuration provider that loads application settings from a cluster and follows their changes.
+/// </summary>
 public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
     private static readonly TimeSpan Patience = ServedGroup.Patience;
@@ -34,7 +36,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public async Task Settings_are_there_at_the_start_however_their_keys_and_values_are_written()
+    public async Task Settings_are_loaded_at_startup_for_every_key_separator_and_value_format()
     {
         await Stored.PutAsync("start/Shop/Currency", "EUR\n");
         await Stored.PutAsync("start/Shop:Name", "Café");
@@ -63,7 +65,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Of_two_keys_for_one_setting_the_longer_one_counts_and_then_the_one_that_was_written_last()
+    public async Task For_conflicting_keys_the_longer_key_wins_and_then_the_most_recently_written()
     {
         await Stored.PutAsync("order/Shop/Currency", "CHF");
         await PutJsonAsync("order/Shop", """{"Currency":"EUR","Sizes":["S","M","L"],"Name":"ours"}""");
@@ -82,7 +84,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_revision_is_taken_over_whole_and_a_deleted_key_is_no_setting_any_more()
+    public async Task A_revision_is_applied_atomically_and_a_deleted_key_removes_its_setting()
     {
         await Stored.PutAsync("whole/a", "1");
         await Stored.PutAsync("whole/b", "1");
@@ -100,7 +102,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_value_that_is_no_JSON_is_named_and_keeps_none_of_the_others_back()
+    public async Task Invalid_JSON_is_logged_with_its_key_and_does_not_block_other_settings()
     {
         await Stored.PutAsync("bad/Good", "1");
         await PutJsonAsync("bad/Shop", "{ \"Currency\": ");
@@ -121,7 +123,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [Theory]
     [InlineData("""{"Max":20""")]
     [InlineData("""{"Max":20,,}""")]
-    public async Task Where_a_document_was_a_broken_one_is_no_text(string broken)
+    public async Task Malformed_JSON_that_replaces_a_document_is_ignored_instead_of_treated_as_text(string broken)
     {
         string key = $"slip{broken.Length}/Shop";
         await Stored.PutAsync(key, """{"Max":10}""");
@@ -136,7 +138,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_start_finds_the_last_good_document_behind_several_slips_and_beside_text_whose_history_is_forgotten()
+    public async Task Startup_finds_the_last_valid_document_before_several_malformed_ones_despite_compacted_history()
     {
         await Stored.PutAsync("slips/Greeting", "{0} item");
         await Stored.PutAsync("slips/Greeting", "{0} items");
@@ -151,7 +153,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Text_behind_text_is_no_slip()
+    public async Task Text_that_resembles_JSON_is_accepted_if_the_previous_value_was_text()
     {
         await Stored.PutAsync("texts/Greeting", """{"Max":10}""");
         await Stored.PutAsync("texts/Greeting", "items");
@@ -163,7 +165,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_document_that_was_good_is_found_without_a_quorum()
+    public async Task The_last_valid_document_is_found_without_a_quorum()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.Patience }))
@@ -191,7 +193,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_document_may_begin_with_a_comment()
+    public async Task A_document_can_start_with_a_comment()
     {
         await Stored.PutAsync("comment/Shop", "// Of the shop.\n/* and more */ { \"Max\": 10 }");
         await Stored.PutAsync("comment/Path", "//server/share");
@@ -202,7 +204,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_list_takes_the_place_of_any_other_one_and_an_item_changes_that_item()
+    public async Task A_list_replaces_an_earlier_list_and_an_item_key_changes_only_that_item()
     {
         await PutJsonAsync("lists/Shop", """{"Limits":{"Sizes":["S","M","L"],"Colours":["red","green"]}}""");
         await PutJsonAsync("lists/Shop/Limits", """{"Sizes":["XL"],"Colours":[]}""");
@@ -221,7 +223,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Empty(ListOf("Shop:Limits:Colours"));
         Assert.Equal(["admin"], ListOf("Roles"));
         Assert.Null(configuration["Roles:1"]);
-        // As with any other source of .NET.
+        // This matches the behavior of other .NET configuration sources.
         Assert.Equal(["a", "y"], ListOf("Hosts"));
         Assert.Empty(ListOf("Empty"));
         Assert.Equal(["kept"], ListOf("Other"));
@@ -230,7 +232,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_feature_is_off_when_its_own_key_says_so_whatever_its_conditions_were()
+    public async Task Setting_a_feature_flag_to_false_overrides_its_filters()
     {
         await PutJsonAsync("switch/FeatureManagement/Beta/EnabledFor", """[{"Name":"AlwaysOn"}]""");
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -248,7 +250,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_handler_that_takes_its_time_holds_up_no_setting()
+    public async Task A_slow_change_handler_does_not_delay_setting_updates()
     {
         await Stored.PutAsync("slow/a", "1");
         using Built configuration = Build("slow");
@@ -278,7 +280,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [Theory]
     [InlineData("Typo", "\"typo/\"")]
     [InlineData("typo:", "\"typo/\"")]
-    public async Task A_prefix_without_settings_is_named_and_what_there_is_beside_it(string prefix, string nearby)
+    public async Task An_empty_prefix_logs_a_warning_that_suggests_similar_prefixes(string prefix, string nearby)
     {
         await Stored.PutAsync("typo/a", "1");
 
@@ -290,7 +292,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public void All_sources_of_an_application_wait_together_for_a_service_that_is_away()
+    public void All_sources_share_one_start_timeout_when_the_cluster_is_unavailable()
     {
         long began = Stopwatch.GetTimestamp();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -308,7 +310,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task An_empty_cluster_at_the_same_address_takes_no_settings_away()
+    public async Task An_empty_cluster_at_the_same_address_does_not_remove_settings()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         ServedGroup other = new();
@@ -325,12 +327,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Equal(("1", "1"), (running["a"], running["b"]));
         Assert.Contains("moved/b", File.ReadAllText(copy), StringComparison.Ordinal);
 
-        // The former one is back, though its revisions are lower.
+        // The original cluster returns and is accepted, although its revisions are lower.
         Turn(group);
         await Stored.PutAsync("moved/a", "2");
         await UntilAsync(() => running["a"] == "2");
 
-        // One that has all settings is taken for the successor.
+        // A cluster that has all the settings is accepted as the successor.
         await other.Client.Configuration.ImportAsync("moved", [new("a", "3"), new("b", "3")]);
         Turn(other);
         await UntilAsync(() => running["a"] == "3");
@@ -345,9 +347,9 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         }
     }
 
-    /// <summary>All that it has from the backup was changed since.</summary>
+    /// <summary>The only key that the cluster has from the backup was modified after the restore.</summary>
     [Fact]
-    public async Task A_cluster_that_has_a_key_of_the_former_one_was_restored_from_it()
+    public async Task A_cluster_that_has_a_key_of_the_previous_cluster_is_treated_as_restored_from_it()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using FakeSilo former = await StartAsync("former"), restored = await StartAsync("restored");
@@ -378,7 +380,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Options_and_feature_flags_follow_and_an_invalid_change_stops_nothing()
+    public async Task Options_and_feature_flags_are_updated_and_an_invalid_value_does_not_stop_updates()
     {
         await Stored.PutAsync("options/Shop/Items", "5");
         await Stored.PutAsync("options/FeatureManagement/Beta", "false");
@@ -404,12 +406,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await UntilAsync(() => Record.Exception(() => shop.CurrentValue) is null);
         Assert.Equal(7, shop.CurrentValue.Items);
 
-        // In the application's own log, which no source of configuration is given.
+        // The entry is in the application's own log, although configuration sources are not given a logger.
         Assert.Contains(_log.Lines, line => line.Id == 4320);
     }
 
     [Fact]
-    public async Task Settings_are_followed_when_the_first_host_with_them_is_gone()
+    public async Task Settings_keep_updating_after_the_first_host_that_used_them_is_disposed()
     {
         await Stored.PutAsync("hosts/a", "1");
         using Built shared = new(new ConfigurationBuilder()
@@ -435,7 +437,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Sources_before_it_go_on_as_they_would_without_it()
+    public async Task Earlier_configuration_sources_keep_working_unchanged()
     {
         await Stored.PutAsync("host/a", "1");
         await Stored.PutAsync("beside/b", "1");
@@ -456,7 +458,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public void A_service_that_is_away_at_the_start_is_named_and_how_to_start_without_it()
+    public void An_unavailable_cluster_at_startup_fails_with_its_address_and_a_hint_about_Optional()
     {
         InvalidOperationException e = Assert.Throws<InvalidOperationException>(
             () => Build("away", "http://127.0.0.1:1", options => options.StartTimeout = Short));
@@ -467,7 +469,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task An_application_that_can_start_without_its_settings_gets_them_when_the_service_is_there()
+    public async Task An_optional_source_loads_its_settings_when_the_cluster_becomes_available()
     {
         await using LinkRelay relay = group.Relay(isUp: false);
         await Stored.PutAsync("optional/a", "1");
@@ -488,7 +490,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_start_that_waits_for_less_than_a_connection_takes_gets_its_settings_later()
+    public async Task Settings_load_later_if_connecting_takes_longer_than_the_start_timeout()
     {
         await Stored.PutAsync("distant/a", "1");
         using Built configuration = Build("distant", configure: options =>
@@ -502,7 +504,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Known_settings_outlast_the_service_and_a_watch_that_is_compacted_reads_anew()
+    public async Task Loaded_settings_survive_an_outage_and_are_reloaded_after_a_compacted_watch()
     {
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("compacted/a", "1");
@@ -528,7 +530,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task An_application_starts_from_its_copy_while_the_service_is_away()
+    public async Task An_application_starts_from_its_copy_file_while_the_cluster_is_unavailable()
     {
         string copy = Path.Combine(_folder.FullName, "settings", "copy.json");
         await Stored.PutAsync("copied/a", "1");
@@ -553,7 +555,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_copy_counts_more_than_a_silo_without_a_quorum_that_knows_less()
+    public async Task The_copy_file_is_preferred_over_an_outdated_server_without_a_quorum()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using FakeSilo ahead = await FakeSilo.StartAsync();
@@ -579,7 +581,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_silo_that_is_off_makes_no_application_start_from_its_copy()
+    public async Task One_unresponsive_server_does_not_make_the_application_start_from_its_copy_file()
     {
         using TcpListener off = new(IPAddress.Loopback, 0);
         off.Start();
@@ -587,7 +589,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await Stored.PutAsync("off/a", "0");
         Build("off", configure: options => options.CopyFile = copy).Dispose();
         bool isRead = false;
-        // There are three seconds for all: on a busy machine that may be too little once.
+        // All endpoints share three seconds, which is occasionally too short on a busy machine.
         for (int i = 1; i <= 5 && !isRead; i++)
         {
             await Stored.PutAsync("off/a", $"{i}");
@@ -606,7 +608,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [InlineData("mine/", "theirs/", "is a copy of the settings below \"theirs/\"")]
     [InlineData("}]}", "", "is damaged, or no copy of settings")]
     [InlineData("coordinator-settings-1", "coordinator-settings-9", "is no copy of settings that this version has written")]
-    public async Task A_copy_that_is_not_as_it_was_written_is_refused_by_its_name(string written, string found, string message)
+    public async Task A_modified_copy_file_is_rejected_with_its_path(string written, string found, string message)
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await Stored.PutAsync("mine/a", "value");
@@ -627,7 +629,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [InlineData("/prefix/a/", "prefix/a/x")]
     [InlineData("prefix/b", "prefix/b/x")]
     [InlineData("prefix/c:", "prefix/c:x")]
-    public async Task A_prefix_is_written_with_its_slashes_or_without(string prefix, string key)
+    public async Task A_prefix_works_with_or_without_surrounding_slashes(string prefix, string key)
     {
         await Stored.PutAsync(key, "1");
 
@@ -637,7 +639,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public void Options_that_can_not_be_are_refused_by_name()
+    public void Invalid_options_are_rejected_and_named_in_the_error()
     {
         ConfigurationBuilder builder = new();
         Assert.Contains("\"a//b\"", Assert.Throws<ArgumentException>(() => builder.AddCoordinator("a//b")).Message, StringComparison.Ordinal);
@@ -670,14 +672,14 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         }
     }
 
-    /// <summary>A configuration, and the moment at which it changes.</summary>
+    /// <summary>Wraps a built configuration so that tests can wait for it to change.</summary>
     private sealed class Built(IConfigurationRoot root) : IDisposable
     {
         public IConfigurationRoot Root => root;
 
         public string? this[string name] => root[name];
 
-        /// <summary>Ends when the next change is there.</summary>
+        /// <summary>Makes a change and waits for the next reload.</summary>
         public async Task ChangeAsync(Func<Task> change)
         {
             TaskCompletionSource changed = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -3,14 +3,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>One client that asks for as much as it may at once: what it waits for still comes.</summary>
+/// <summary>Tests that a client at its limit of concurrent requests still receives its grants and responses.</summary>
 [Trait("Category", "Long")]
 public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     private static readonly TimeSpan Patience = ServedGroup.Patience;
 
     [Fact]
-    public async Task As_many_tasks_as_may_wait_for_semaphores_get_their_permits()
+    public async Task Waiting_tasks_get_their_permits_and_locks_when_all_wait_slots_are_in_use()
     {
         await using CoordinatorClient client = new(group.Address);
         string[] names = ["imports/1", "imports/2"];
@@ -42,7 +42,7 @@ public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<Se
     }
 
     [Fact]
-    public async Task Many_large_reads_at_once_are_all_answered()
+    public async Task Many_concurrent_large_reads_all_complete()
     {
         await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [group.Address], RequestTimeout = Patience });
         await client.Configuration.PutAsync("large", new byte[Limits.ValueBytesMax]);

@@ -7,18 +7,18 @@ using Medallion.Threading;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>DistributedLock's providers as programs make and use them.</summary>
+/// <summary>Tests the DistributedLock providers as applications create and use them.</summary>
 public sealed class DistributedLockProviderTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task Providers_that_are_made_for_each_use_share_one_connection_and_one_session()
+    public async Task Providers_created_for_each_use_share_one_connection_and_one_session()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         for (int i = 0; i < 50; i++)
         {
-            // Another spelling of the address is the same one.
+            // A different spelling of the address counts as the same address.
             CoordinatorDistributedSynchronizationProvider provider = new(i % 2 == 0 ? silo.Address : $"{silo.Address}/");
             await using IDistributedSynchronizationHandle handle = await provider.CreateLock("a").AcquireAsync(Patience);
         }
@@ -27,7 +27,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
-    public async Task The_shared_client_ends_with_the_last_provider_that_is_disposed_of()
+    public async Task The_shared_client_is_disposed_with_the_last_provider()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         CoordinatorDistributedSynchronizationProvider first = new(silo.Address);
@@ -46,7 +46,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
-    public async Task A_service_that_is_away_is_told_soon_and_not_taken_for_a_lock_that_is_busy()
+    public async Task An_unavailable_cluster_throws_promptly_and_is_not_mistaken_for_a_busy_lock()
     {
         using CoordinatorDistributedSynchronizationProvider provider = new("http://127.0.0.1:1");
         IDistributedLock[] away = [.. Enumerable.Range(0, 4).Select(i => provider.CreateLock($"{i}"))];
@@ -66,7 +66,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
-    public async Task While_programs_move_over_one_of_them_keeps_out_those_that_use_either_provider()
+    public async Task During_a_migration_a_combined_lock_excludes_users_of_either_provider()
     {
         await using TestCluster cluster = new();
         await using TestCluster old = new();
@@ -89,7 +89,7 @@ public sealed class DistributedLockProviderTests
             Assert.True(held.GetHolding().IsHeld);
             await held.DisposeAsync();
         }
-        // What was taken of the one is given back where the other is busy.
+        // If one provider's lock is busy, the lock already taken from the other provider is released.
         await using IDistributedSynchronizationHandle busy = await now2.CreateLock("a").AcquireAsync();
         Assert.Null(await both.TryAcquireAsync());
         await using IDistributedSynchronizationHandle free = (await old2.CreateLock("a").TryAcquireAsync())!;
@@ -97,7 +97,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
-    public async Task Two_programs_that_take_the_same_locks_in_another_order_never_block_each_other()
+    public async Task Two_clients_that_acquire_the_same_locks_in_different_orders_do_not_deadlock()
     {
         await using TestCluster cluster = new();
         await using CoordinatorDistributedSynchronizationProvider one = new(cluster.CreateClient("one"));

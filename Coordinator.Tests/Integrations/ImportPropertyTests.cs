@@ -7,13 +7,13 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Files that nobody thought of, one over the other.</summary>
+/// <summary>Imports randomly generated settings files on top of each other.</summary>
 public sealed class ImportPropertyTests
 {
     private static readonly string[] Names = ["Shop", "shop", "Sizes", "Limits", "text/css", "a__b", "Beta", "EnabledFor", "0", "1", "A:B"];
 
     [Fact]
-    public void An_application_has_what_the_last_file_says_and_a_second_import_changes_nothing() =>
+    public void An_application_sees_the_values_of_the_last_file_and_a_repeated_import_changes_nothing() =>
         TestSeeds.Run(1, 30, seed => ImportAsync(new Random(seed)).GetAwaiter().GetResult());
 
     private static async Task ImportAsync(Random random)
@@ -30,7 +30,7 @@ public sealed class ImportPropertyTests
             }
             catch (FormatException)
             {
-                // Two names that are one, or a first one that can't be a key.
+                // The file has two equivalent names, or a top-level name that is not a valid key.
                 continue;
             }
             ImportOptions options = new() { DeletesOthers = random.Next(3) == 0 };
@@ -46,7 +46,7 @@ public sealed class ImportPropertyTests
         }
     }
 
-    /// <summary>By .NET's own reader, without what says nothing.</summary>
+    /// <summary>Reads the JSON with the .NET configuration provider, omitting empty values.</summary>
     private static SortedDictionary<string, string?> Read(string json) => Sorted(
         new ConfigurationBuilder().AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(json))).Build().AsEnumerable());
 

@@ -14,13 +14,15 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>The console and HTTP in an application's pipeline, behind its own authorization.</summary>
+/// <summary>
+/// Tests the console and the HTTP API in an application's pipeline, protected by the application's authorization.
+/// </summary>
 public sealed class InApplicationConsoleTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string UserHeader = "X-User";
 
     [Fact]
-    public async Task The_applications_authorization_decides_and_without_one_nobody_is_served()
+    public async Task Application_authorization_controls_access_and_an_unprotected_mapping_rejects_all_requests()
     {
         await using WebApplication app = await StartAsync(app =>
         {
@@ -45,7 +47,7 @@ public sealed class InApplicationConsoleTests(PostgresServer server) : InApplica
     }
 
     [Fact]
-    public async Task A_fallback_policy_is_authorization_too()
+    public async Task A_fallback_policy_counts_as_authorization()
     {
         await using WebApplication app = await StartAsync(
             app => app.MapCoordinator(), options => options.FallbackPolicy = new AuthorizationPolicyBuilder().RequireAuthenticatedUser().Build());

@@ -121,7 +121,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         await RestoreDumpAsync(InstanceConnections.ThroughDatabase);
         await AssertLeaseSurvivesAsync();
 
-        // The same database, as an earlier version would have left it after it had worked on the copy.
+        // Make the database look as if an earlier version had run on the copy.
         await RemoveOriginAsync();
         await AssertLeaseSurvivesAsync();
     }
@@ -147,7 +147,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task An_instance_that_runs_through_a_lossless_copy_accepts_the_copy_for_later_instances()
+    public async Task An_instance_that_keeps_running_through_a_lossless_copy_makes_later_instances_accept_the_copy()
     {
         IHost instance = await StartInstanceAsync();
         await Of(instance).Leases.AcquireAsync(LeaseName, "first", Day, renews: false);
@@ -239,7 +239,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         await Server.ExecuteAsync($"ALTER DATABASE {Copy} RENAME TO {Database}");
     }
 
-    /// <summary>Earlier versions do not record the origin of the rows.</summary>
+    /// <summary>Removes the recorded origin of the rows, which earlier versions do not write.</summary>
     private Task RemoveOriginAsync() => ExecuteAsync("DELETE FROM coordinator_orleans.peer_witness WHERE peer_id = 0");
 
     private async Task<long> TakeLeaseAndStopAsync(IHost instance)
@@ -267,7 +267,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         await StopAsync(instance);
     }
 
-    /// <summary>Returns when the instance serves requests.</summary>
+    /// <summary>Starts an instance and waits until it serves requests.</summary>
     private async Task<IHost> StartInstanceAsync(
         NotedLogs? logs = null, InstanceConnections connections = InstanceConnections.ThroughDatabase, string? connectionString = null,
         bool trustStorage = false)

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>What an application's log says while its instances are replaced.</summary>
+/// <summary>Tests what an application logs while its instances are replaced.</summary>
 public sealed class InApplicationDeploymentTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Instances = 3;
@@ -16,7 +16,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task A_rolling_deployment_warns_of_nothing_and_cuts_no_client_off(InstanceConnections connections)
+    public async Task A_rolling_deployment_logs_no_warning_and_disconnects_no_client(InstanceConnections connections)
     {
         using Warnings warnings = new();
         List<(IHost Instance, Worker Worker)> running = [];
@@ -24,10 +24,11 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
         {
             HostApplicationBuilder builder = Builder();
             builder.Logging.AddProvider(warnings);
-            // Within a process a connection is told of for debugging alone.
+            // In-process connections are logged only at the debug level.
             builder.Logging.AddFilter("Coordinator.Client", LogLevel.Debug);
             builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
-            // So that only a connection that was lost is given up, and none on which a slow machine has let somebody wait.
+            // With a long TTL, the client reconnects only after a real connection loss, not after a delay on a slow
+            // machine.
             builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
             IHost next = await StartAsync(builder);
             running.Add((next, new Worker(Of(next))));
@@ -46,7 +47,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
         Assert.True(warnings.All.IsEmpty, string.Join('\n', warnings.All));
     }
 
-    /// <summary>As an application works: with a lock that others want, too.</summary>
+    /// <summary>Simulates application work under a contended lock.</summary>
     private sealed class Worker : IAsyncDisposable
     {
         private readonly CancellationTokenSource _stopping = new();
@@ -75,13 +76,13 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     {
         private const int Connected = 4000;
 
-        // That it stood still, which the machine may have done: of a late heartbeat, and of a database and a start that took long.
+        // The warnings that a stalled machine can cause: a late heartbeat, a slow database and a slow start.
         private static readonly int[] OfSlowMachines = [3012, 3013, 3112, 4501, 4502];
         private int _connections;
 
         public ConcurrentQueue<string> All { get; } = [];
 
-        /// <summary>That clients have made.</summary>
+        /// <summary>The number of connections that clients have opened.</summary>
         public int Connections => _connections;
 
         public ILogger CreateLogger(string categoryName) => new Warner(this, categoryName);

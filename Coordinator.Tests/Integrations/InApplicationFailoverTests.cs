@@ -10,12 +10,14 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances whose database lost what it had confirmed. No machine keeps a file that could tell.</summary>
+/// <summary>
+/// Tests instances whose database has lost acknowledged writes. No machine keeps a file that could reveal the loss.
+/// </summary>
 public sealed class InApplicationFailoverTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Renewed = 3049;
 
-    /// <summary>Grants are held back for a minute.</summary>
+    /// <summary>A timeout that outlasts the one-minute grace period for grants.</summary>
     private static readonly TimeSpan LongPatience = TimeSpan.FromMinutes(5);
 
     private int _folders;
@@ -23,7 +25,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task After_writes_were_lost_no_token_comes_again_and_nothing_is_granted_until_former_holders_have_noticed(InstanceConnections connections)
+    public async Task After_lost_writes_no_token_repeats_and_nothing_is_granted_during_the_grace_period(InstanceConnections connections)
     {
         using NotedLogs logs = new();
         IHost instance = await StartAsync(ConnectionString, logs, connections);
@@ -53,7 +55,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     [Trait("Category", "Long")]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task After_a_fail_over_to_a_standby_that_lagged_no_lock_has_two_holders_and_no_token_comes_again(bool leaderDies)
+    public async Task After_a_failover_to_a_lagging_standby_no_lock_has_two_holders_and_no_token_repeats(bool leaderDies)
     {
         await using PostgresServer standby = await Server.MakeStandbyAsync();
         PostgresProxy address = new(Server.SocketPath);
@@ -89,7 +91,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     [Trait("Category", "Long")]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task A_fail_over_that_lost_nothing_leaves_locks_with_their_holders(InstanceConnections connections)
+    public async Task A_lossless_failover_leaves_locks_with_their_holders(InstanceConnections connections)
     {
         await using PostgresServer standby = await Server.MakeStandbyAsync();
         PostgresProxy address = new(Server.SocketPath);
@@ -98,7 +100,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         IHost instance = await StartAsync(through, logs, connections);
         await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", Patience);
 
-        // It sends all that it has before it ends.
+        // A graceful stop sends all WAL to the standby first.
         await Server.StopAsync();
         await address.DisposeAsync();
         await standby.PromoteAsync();
@@ -109,7 +111,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         IHost other = await StartAsync(through, logs, connections);
         Assert.Null(await Of(other).Locks.TryAcquireAsync("orders/42"));
         await StopAsync(instance);
-        // Whoever has the log next knows that it has gone on from there.
+        // The next instance that takes over the log must also know that no write was lost.
         await using LockHandle next = await Of(other).Locks.AcquireAsync("orders/42", Patience);
         Assert.False(logs.FirstAsync(Renewed).IsCompleted);
         await StopAsync(other);

@@ -11,7 +11,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>The application's own client uses the secret keys and the checked prefixes.</summary>
+/// <summary>Tests that the application's own client honors the secret keys and the checked prefixes.</summary>
 public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string Key = "secrets/Shop/Password";

@@ -17,11 +17,13 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances that log in to the database as the application's own data source does.</summary>
+/// <summary>
+/// Tests instances that authenticate to the database in the same way as the application's own data source.
+/// </summary>
 public sealed class InApplicationLoginTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
-    public async Task A_password_that_changes_while_it_runs_is_the_one_that_counts()
+    public async Task A_password_rotated_by_a_password_provider_is_used_for_new_connections()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS renewed; CREATE ROLE renewed LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO renewed");
         string password = "first";
@@ -41,7 +43,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task A_password_that_changes_in_the_configuration_is_the_one_that_counts()
+    public async Task A_password_changed_in_the_configuration_is_used_for_new_connections()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS rotated; CREATE ROLE rotated LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO rotated");
         string With(string password) => new NpgsqlConnectionStringBuilder(ConnectionString) { Username = "rotated", Password = password }.ConnectionString;
@@ -56,7 +58,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task A_silo_that_is_started_again_has_the_password_of_then()
+    public async Task A_restarted_silo_uses_the_current_password()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS again; CREATE ROLE again LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO again");
         string With(string password) => new NpgsqlConnectionStringBuilder(ConnectionString) { Username = "again", Password = password }.ConnectionString;
@@ -69,13 +71,13 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         configuration["ConnectionStrings:shop"] = With("second");
         await ExecuteAsync("ALTER ROLE again PASSWORD 'second'; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'again'");
 
-        // One without that option has all others start their silos again.
+        // An instance without that option makes all other instances restart their silos.
         await StartAsync(With("second"));
         await logs.FirstAsync(4500).WaitAsync(Patience);
     }
 
     [Fact]
-    public async Task A_user_who_may_make_no_schemas_is_told_what_to_have_run()
+    public async Task A_user_that_cannot_create_schemas_gets_a_script_for_an_administrator_to_run()
     {
         await ExecuteAsync("DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN PASSWORD 'guest'");
         HostApplicationBuilder builder = Builder(
@@ -90,9 +92,9 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task A_server_that_does_not_tell_where_its_log_stands_is_good_enough()
+    public async Task A_server_that_does_not_expose_its_WAL_position_is_supported()
     {
-        // As Aurora, which refuses these functions.
+        // Simulates Aurora, which rejects these functions.
         await ExecuteAsync(
             $"""
             DROP ROLE IF EXISTS managed; CREATE ROLE managed LOGIN PASSWORD 'managed'; GRANT CREATE ON DATABASE {Database} TO managed;
@@ -107,7 +109,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task Where_a_pooler_has_dropped_the_search_path_no_table_is_made_among_the_applications()
+    public async Task No_table_is_created_in_the_public_schema_if_a_pooler_drops_the_search_path()
     {
         await using NpgsqlDataSource dropped = NpgsqlDataSource.Create(ConnectionString);
         await Assert.ThrowsAsync<DatabaseRefusedException>(() => OrleansTables.InstallAsync(dropped, CancellationToken.None));
@@ -119,13 +121,13 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     [InlineData("Maximum Pool Size=1")]
     [InlineData("Maximum Pool Size=1;Multiplexing=true")]
     [InlineData("Pooling=false")]
-    public async Task Settings_and_limits_of_the_applications_pool_are_its_own(string settings)
+    public async Task The_settings_and_limits_of_the_application_pool_do_not_apply_to_Coordinator(string settings)
     {
         HostApplicationBuilder builder = Empty();
         builder.Services.AddKeyedSingleton("orders", (_, _) => NpgsqlDataSource.Create($"{ConnectionString};{settings}"));
         builder.AddCoordinator(services => services.GetRequiredKeyedService<NpgsqlDataSource>("orders"), options => options.DataFolder = Folder);
         IHost host = Add(builder);
-        // All that the pool has.
+        // Take the pool's only connection.
         await using NpgsqlConnection taken = await host.Services.GetRequiredKeyedService<NpgsqlDataSource>("orders").OpenConnectionAsync();
         await using NpgsqlTransaction transaction = await taken.BeginTransactionAsync();
         await host.StartAsync();
@@ -133,7 +135,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task Of_several_hosts_the_one_is_used_that_takes_writes()
+    public async Task With_several_hosts_the_one_that_accepts_writes_is_used()
     {
         using TcpListener gone = new(IPAddress.Loopback, 0);
         gone.Start();
@@ -146,7 +148,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Certificates_are_shown_and_checked_as_the_application_does_it(bool isTrusted)
+    public async Task Certificates_are_presented_and_validated_as_the_application_data_source_does(bool isTrusted)
     {
         using SignedCertificate authority = SignedCertificate.Root(), other = SignedCertificate.Root("Other");
         using X509Certificate2 own = WithKey(authority.Silo("localhost")), shown = WithKey(authority.Silo("shop"));
@@ -170,12 +172,14 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
             return X509Certificate2.CreateFromPem(made.Pem, made.KeyPem);
     }
 
-    /// <summary>As PostgreSQL begins. It has nothing more to say after the handshake.</summary>
-    /// <returns>Whose certificate it was shown; null: the other side has ended the handshake.</returns>
+    /// <summary>Accepts a connection and performs the TLS handshake as PostgreSQL does, and nothing more.</summary>
+    /// <returns>
+    /// The subject of the client certificate, or <see langword="null"/> if the client aborted the handshake.
+    /// </returns>
     private static async Task<string?> AcceptAsync(TcpListener listener, X509Certificate2 own)
     {
         using TcpClient client = await listener.AcceptTcpClientAsync();
-        // The driver's second try would wait for its time-out.
+        // Otherwise the driver's second attempt would wait for its timeout.
         listener.Stop();
         NetworkStream plain = client.GetStream();
         byte[] request = new byte[8];
@@ -191,7 +195,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
                 ClientCertificateRequired = true,
                 RemoteCertificateValidationCallback = (_, shown, _, _) => shown is not null,
             });
-            // With TLS 1.3 the server's part is done before the client has judged its certificate.
+            // With TLS 1.3, the server finishes its handshake before the client has validated the server certificate.
             return await tls.ReadAsync(request) > 0 ? tls.RemoteCertificate?.Subject : null;
         }
         catch (Exception e) when (e is IOException or System.Security.Authentication.AuthenticationException)

@@ -10,20 +10,20 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances whose database is away for a while.</summary>
+/// <summary>Tests instances whose database is temporarily unavailable.</summary>
 public sealed class InApplicationOutageTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int DatabaseAway = 4501;
     private const int ServesAgain = 4504;
     private const int StopsWithout = 4505;
 
-    /// <summary>Less than a host has for its end, and far more than an instance needs.</summary>
+    /// <summary>A limit that is below the host's shutdown timeout and far above what an instance needs.</summary>
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(20);
 
     private static readonly TimeSpan HealthPatience = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task Every_instance_says_that_the_database_is_away_and_back_and_one_that_stops_meanwhile_does_not_wait_for_it()
+    public async Task Every_instance_logs_a_database_outage_and_recovery_and_shutdown_does_not_wait_for_the_database()
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
@@ -38,7 +38,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
         long asked = Stopwatch.GetTimestamp();
         HealthReport health = await stays.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(check => check.Tags.Contains("ready"));
         Assert.Equal(HealthStatus.Unhealthy, health.Status);
-        // It would have waited for an answer of the cluster.
+        // The check must not wait for a response from the cluster.
         Assert.True(Stopwatch.GetElapsedTime(asked) < HealthPatience);
         await StopAsync(stops).WaitAsync(StopMax);
         Assert.True(first.FirstAsync(StopsWithout).IsCompletedSuccessfully);
@@ -50,7 +50,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     }
 
     [Fact]
-    public async Task Connections_that_the_server_ends_are_made_again_and_locks_stay_with_their_holders()
+    public async Task Connections_terminated_by_the_server_are_reopened_and_locks_stay_held()
     {
         HostApplicationBuilder builder = Builder();
         builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
@@ -67,7 +67,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Connections_that_are_dropped_without_a_word_are_given_up_and_made_again()
+    public async Task Silently_dropped_connections_are_detected_and_reopened()
     {
         await using PostgresProxy database = new(Server.SocketPath);
         HostApplicationBuilder builder = Builder(new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString);

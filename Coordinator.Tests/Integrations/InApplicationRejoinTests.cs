@@ -10,7 +10,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances that must join the cluster again without a restart of the application.</summary>
+/// <summary>Tests instances that must rejoin the cluster without an application restart.</summary>
 public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Joined = 4500;

@@ -8,13 +8,13 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>An application's own configuration, kept by its own instances.</summary>
+/// <summary>Tests application configuration that is stored by the application's own instances.</summary>
 public sealed class InApplicationSettingsTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
-    public async Task Settings_are_there_before_the_host_is_built_and_change_while_it_runs()
+    public async Task Settings_are_available_before_the_host_is_built_and_update_while_it_runs()
     {
-        // Nobody has ever run here.
+        // No instance has ever run on this database.
         HostApplicationBuilder first = Builder();
         first.Configuration.AddCoordinator("app/");
         Assert.Null(first.Configuration["Shop:Currency"]);
@@ -22,7 +22,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
         await Of(running).Configuration.PutAsync("app/Shop/Currency", "EUR");
         await BecomesAsync(running, "EUR");
 
-        // What was confirmed a moment ago is in the log alone.
+        // A write that was just acknowledged is only in the log, not yet in a snapshot.
         HostApplicationBuilder next = Builder();
         next.Configuration.AddCoordinator("app/");
         Assert.Equal("EUR", next.Configuration["Shop:Currency"]);
@@ -33,7 +33,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public async Task Tables_without_a_cluster_are_those_of_an_instance_that_has_not_run_yet()
+    public async Task Tables_without_a_cluster_are_treated_as_empty_settings()
     {
         await using (NpgsqlConnection connection = new(ConnectionString))
         {
@@ -46,7 +46,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public async Task Without_the_database_the_start_fails_or_takes_the_copy()
+    public async Task Without_the_database_startup_fails_unless_there_is_a_copy_file()
     {
         string copy = Path.Combine(Folder, "settings.json");
         IHost instance = await StartAsync();
@@ -56,7 +56,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
         string gone = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = FreePort.Find() }.ConnectionString;
         using CancellationTokenSource patience = new(Patience);
         InvalidOperationException refusal;
-        // On a busy machine the time may be over before the client has said why.
+        // On a busy machine, the timeout can expire before the client has reported the cause.
         do
         {
             refusal = Assert.Throws<InvalidOperationException>(
@@ -71,7 +71,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public void What_is_known_only_later_is_refused_at_once()
+    public void Adding_the_configuration_source_throws_if_the_database_is_not_known_yet()
     {
         HostApplicationBuilder builder = Empty();
         builder.AddCoordinator(services => services.GetRequiredService<NpgsqlDataSource>());

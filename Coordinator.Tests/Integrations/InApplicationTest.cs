@@ -10,7 +10,10 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances of an application in this process, with a database of their own. They are stopped in the end.</summary>
+/// <summary>
+/// A base class for tests that run application instances in this process against a dedicated database. It stops the
+/// instances after each test.
+/// </summary>
 public abstract class InApplicationTest(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -33,7 +36,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         foreach (IHost instance in _instances.ToArray())
             await StopAsync(instance);
         await server.DropDatabaseAsync(Database);
-        // A silo that its instance has not waited for ends by itself, and may still write its witness.
+        // A silo that its instance did not wait for stops on its own and may still write its durability marker.
         using CancellationTokenSource patience = new(Patience);
         while (true)
         {
@@ -51,7 +54,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
 
     protected static CoordinatorClient Of(IHost instance) => instance.Services.GetRequiredService<CoordinatorClient>();
 
-    /// <summary>However often its silo is just being replaced.</summary>
+    /// <summary>Writes a value, retrying for as long as the instance's silo is being replaced.</summary>
     protected static async Task PutAsync(IHost instance, string value)
     {
         using CancellationTokenSource patience = new(Patience);
@@ -78,7 +81,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
     protected Task<IHost> StartAsync(string? connectionString = null, string? folder = null) =>
         StartAsync(Builder(connectionString, folder));
 
-    [SuppressMessage("Reliability", "CA2000", Justification = "It is stopped in the end.")]
+    [SuppressMessage("Reliability", "CA2000", Justification = "DisposeAsync stops and disposes the host.")]
     protected async Task<IHost> StartAsync(HostApplicationBuilder builder)
     {
         IHost host = Add(builder);
@@ -101,7 +104,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         return builder;
     }
 
-    /// <summary>Of an application that has yet to say where its database is.</summary>
+    /// <summary>Creates the builder of an application that has not configured its database yet.</summary>
     protected static HostApplicationBuilder Empty()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());

@@ -16,11 +16,11 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances of an application that have nothing beside them but a database, in this process.</summary>
+/// <summary>Tests in-process application instances that depend on nothing but a database.</summary>
 public sealed class InApplicationTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
-    public async Task A_lock_is_held_across_instances_and_given_back_when_one_stops()
+    public async Task A_lock_excludes_other_instances_and_is_released_when_its_instance_stops()
     {
         IHost first = await StartAsync(), second = await StartAsync();
         LockHandle held = await Of(first).Locks.AcquireAsync("orders/42", Patience);
@@ -33,7 +33,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_startup_task_runs_whatever_was_added_first_and_though_there_is_no_database_yet()
+    public async Task A_startup_task_runs_regardless_of_registration_order_and_before_the_database_exists()
     {
         string fresh = $"fresh{Guid.NewGuid():N}";
         TaskCompletionSource migrated = new();
@@ -48,7 +48,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task An_instance_that_the_others_took_for_dead_is_back_by_itself()
+    public async Task An_instance_that_was_declared_dead_rejoins_automatically()
     {
         IHost first = await StartAsync(), second = await StartAsync();
         await Of(second).Configuration.PutAsync("a", "1");
@@ -59,7 +59,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task Only_who_is_listed_in_the_database_is_let_in()
+    public async Task Only_instances_whose_key_is_listed_in_the_database_are_accepted()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -69,7 +69,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task Whoever_answers_is_an_instance_if_the_database_lists_it_and_a_fault_of_the_database_is_not_an_answer()
+    public async Task A_probe_accepts_only_listed_instances_and_propagates_database_errors()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -97,7 +97,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task Another_instance_that_lives_for_a_minute_and_is_not_reached_is_found_and_one_that_has_ended_is_not()
+    public async Task A_live_instance_that_is_unreachable_for_a_minute_is_reported_and_a_stopped_one_is_not()
     {
         StoppedTime time = new();
         IPEndPoint lives = new(IPAddress.Loopback, 1), ended = new(IPAddress.Loopback, 2), reached = new(IPAddress.Loopback, 3);
@@ -122,7 +122,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_connection_string_that_is_not_there_is_named()
+    public async Task A_missing_connection_string_is_named_in_the_error()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.AddCoordinator("shop");
@@ -132,7 +132,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task Its_user_needs_no_right_to_make_schemas_that_are_there()
+    public async Task The_database_user_needs_no_permission_to_create_schemas_that_already_exist()
     {
         await ExecuteAsync(
             "DROP ROLE IF EXISTS shop; CREATE ROLE shop LOGIN PASSWORD 'shop'; CREATE SCHEMA coordinator AUTHORIZATION shop; "
@@ -142,7 +142,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_database_that_was_emptied_and_founded_anew_elsewhere_is_noticed_where_the_old_one_is_known()
+    public async Task A_database_emptied_and_bootstrapped_again_is_detected_by_an_instance_that_knew_the_old_cluster()
     {
         IHost known = await StartAsync();
         await Of(known).Configuration.PutAsync("a", "1");
@@ -162,7 +162,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task What_a_host_whose_start_failed_has_begun_ends_with_it()
+    public async Task The_silo_stops_when_a_host_that_failed_to_start_is_disposed()
     {
         HostApplicationBuilder builder = Builder();
         builder.Services.AddHostedService<Failing>();
@@ -176,7 +176,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
 
     private sealed class Failing : IHostedService
     {
-        public Task StartAsync(CancellationToken cancellationToken) => throw new InvalidOperationException("As a port that is taken.");
+        public Task StartAsync(CancellationToken cancellationToken) => throw new InvalidOperationException("Simulated startup failure, such as a port that is in use.");
 
         public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }

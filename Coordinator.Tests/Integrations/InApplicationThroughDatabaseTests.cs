@@ -10,13 +10,13 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Instances that reach the database and not each other.</summary>
+/// <summary>Tests instances that can reach the database but not each other.</summary>
 public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int TakesPartThroughDatabase = 4507;
 
     [Fact]
-    public async Task One_that_starts_with_the_option_changes_all_over_and_no_lock_is_lost()
+    public async Task One_instance_with_ThroughDatabase_switches_all_instances_without_losing_a_lock()
     {
         using NotedLogs first = new(), second = new();
         IHost holds = await StartAsync(first, InstanceConnections.Direct);
@@ -33,7 +33,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task When_the_keeper_is_gone_another_one_goes_on_and_locks_and_watches_with_it()
+    public async Task When_the_primary_instance_fails_another_takes_over_and_locks_and_watches_continue()
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
@@ -46,7 +46,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         Task<ConfigUpdate> changed = Of(wants).Configuration.WatchAsync("a", new WatchOptions { FromRevision = put.Revision + 1 }, patience.Token)
             .FirstAsync(patience.Token).AsTask();
 
-        // To the others it is the same as if its process had been killed.
+        // To the other instances, this looks as if the primary's process was killed.
         await database.DisposeAsync();
         await PutAsync(holds, "2");
         Assert.Equal("2", (await changed).Changes.Single().Entry?.GetString());
@@ -63,7 +63,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task Connections_to_the_database_that_break_cost_no_lock()
+    public async Task Broken_database_connections_lose_no_lock()
     {
         IHost keeper = await StartAsync(null, InstanceConnections.ThroughDatabase), other = await StartAsync(null, InstanceConnections.ThroughDatabase);
         await using LockHandle first = await Of(keeper).Locks.AcquireAsync("first", Patience), second = await Of(other).Locks.AcquireAsync("second", Patience);
@@ -76,7 +76,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task After_a_fail_over_the_others_leave_the_keeper_the_time_to_come_back()
+    public async Task After_a_database_failover_the_other_instances_give_the_primary_time_to_reconnect()
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
@@ -86,7 +86,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await using NpgsqlCommand name = new("SELECT name FROM coordinator_orleans.instance_keeper", connection);
         object? before = await name.ExecuteScalarAsync();
 
-        // As if the server were another one since then, which the keeper reaches later than the others.
+        // Simulate a failover to a new database server that the primary instance reaches later than the others.
         await ExecuteAsync("UPDATE coordinator_orleans.instance_keeper SET timeline = timeline + 1");
         await database.DisposeAsync();
         await Task.Delay(TimeSpan.FromSeconds(4));
@@ -99,7 +99,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task Who_starts_later_and_wants_direct_connections_brings_them_back()
+    public async Task An_instance_that_starts_later_with_Direct_switches_all_instances_back()
     {
         IHost first = await StartAsync(null, InstanceConnections.ThroughDatabase), second = await StartAsync(null, InstanceConnections.ThroughDatabase);
         await using LockHandle held = await Of(second).Locks.AcquireAsync("orders", Patience);
@@ -113,7 +113,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task Messages_come_in_order_also_when_no_notification_does()
+    public async Task Messages_are_delivered_in_order_even_without_a_notification()
     {
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
         await using (NpgsqlDataSource tables = database.OpenTables())
@@ -141,7 +141,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task Who_goes_on_with_a_conversation_that_has_ended_is_told_so()
+    public async Task Sending_on_a_conversation_that_has_ended_closes_the_socket()
     {
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
         await using (NpgsqlDataSource tables = database.OpenTables())
@@ -150,7 +150,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await using MessageTable paused = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
         using CancellationTokenSource patience = new(Patience);
         MessageSocket socket = paused.Connect(here.Address);
-        // The first message is long gone.
+        // The first message of the conversation was removed long ago.
         await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(patience.Token);
         Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(new byte[8], patience.Token)).MessageType);
         Assert.Equal(WebSocketState.CloseReceived, socket.State);
@@ -162,7 +162,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         if (logs is not null)
             builder.Logging.AddProvider(logs);
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
-        // So that a lock is lost only to a fault, and never to a slow machine.
+        // With a long TTL, only a real failure can lose a lock, not a slow machine.
         builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
         return StartAsync(builder);
     }

@@ -10,16 +10,16 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Leader services of several hosts, as the instances of an application.</summary>
+/// <summary>Tests leader services on several hosts that act as the instances of an application.</summary>
 public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     private static readonly TimeSpan Patience = ServedGroup.Patience;
 
-    // So long that whoever leads next was let, and didn't wait for an expiry.
+    // The TTL is so long that a leader change proves an explicit release and not an expiry.
     private static readonly TimeSpan LongTtl = TimeSpan.FromMinutes(10);
 
     [Fact]
-    public async Task An_instance_that_stops_lets_go_before_its_other_services_stop()
+    public async Task A_stopping_instance_releases_leadership_before_its_other_services_stop()
     {
         WorkerScript first = new();
         WorkerScript second = new();
@@ -40,7 +40,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task After_a_fault_another_instance_leads_and_the_faulty_one_campaigns_again()
+    public async Task After_a_failure_another_instance_leads_and_the_failed_instance_campaigns_again()
     {
         RecordedLog log = new();
         TaskCompletionSource fault = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -64,7 +64,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task Two_never_run_with_a_valid_token_when_the_connection_is_lost()
+    public async Task Two_instances_never_both_hold_valid_leadership_after_a_connection_loss()
     {
         await using LinkRelay relay = group.Relay();
         WorkerScript cutOff = new(IgnoreItsTokenAsync);
@@ -72,7 +72,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         bool wasValid = true;
         WorkerScript second = new()
         {
-            // The token is cancelled by a thread, which may be late. HostedClientTests has its order, on virtual time.
+            // A thread cancels the token and may be late. HostedClientTests checks the exact order on virtual time.
             Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(Patience),
         };
         TimeSpan ttl = TimeSpan.FromSeconds(2);
@@ -84,7 +84,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         Term next = await second.NextAsync();
 
         Assert.False(wasValid);
-        // It still runs, as it never looks: its token is what the guarded resource refuses.
+        // The old leader still runs because it ignores cancellation. The guarded resource would reject its fencing
+        // token.
         Assert.False(led.Ended.Task.IsCompleted);
         Assert.True(next.Token > led.Token);
         Assert.Equal(1, cutOff.Terms);
@@ -98,7 +99,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task As_many_instances_lead_as_are_wanted()
+    public async Task The_configured_number_of_instances_lead()
     {
         WorkerScript[] scripts = [new(), new(), new()];
         IHost[] hosts = await Task.WhenAll(scripts.Select(script => StartAsync("several", script, options: two => two.Leaders = 2)));
@@ -128,7 +129,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task Changes_of_leader_can_be_followed()
+    public async Task Leader_changes_can_be_observed()
     {
         WorkerScript first = new();
         WorkerScript second = new();
@@ -161,7 +162,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_service_that_returns_is_done_on_its_instance()
+    public async Task A_service_that_returns_does_not_run_again_on_its_instance()
     {
         WorkerScript first = new((_, _) => Task.CompletedTask);
         WorkerScript second = new();
@@ -171,17 +172,18 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
 
         Assert.True((await second.NextAsync()).Token > done.Token);
         await other.StopAsync();
-        // Nobody is left that wants it.
+        // No instance is campaigning anymore.
         Assert.Null(await group.Client.Elections.DescribeAsync("done"));
         Assert.Equal(1, first.Terms);
         await one.StopAsync();
     }
 
     [Fact]
-    public async Task A_service_hears_that_it_leads_no_longer_while_its_own_callback_on_the_handle_blocks()
+    public async Task A_service_is_canceled_on_loss_even_while_its_own_LostToken_callback_blocks()
     {
         using ManualResetEventSlim gate = new();
-        // Before the test hears of the term: on a token that is cancelled already, the service itself would block.
+        // Register before the test learns of the term. Registering on an already canceled token would block the service
+        // itself.
         WorkerScript script = new() { Begun = term => term.Leadership.LostToken.Register(gate.Wait) };
         using IHost host = await StartAsync("blocked", script);
         Term led = await script.NextAsync();
@@ -195,7 +197,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_service_that_ignores_its_token_makes_its_process_be_restarted()
+    public async Task A_service_that_ignores_cancellation_fails_the_liveness_check()
     {
         TaskCompletionSource ignoring = new(TaskCreationOptions.RunContinuationsAsynchronously);
         WorkerScript script = new((_, _) => ignoring.Task);
@@ -225,7 +227,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Nobody_else_leads_while_the_service_goes_on_after_its_hosts_time_to_stop(int leaders)
+    public async Task Leadership_is_not_released_while_the_service_keeps_running_past_the_shutdown_timeout(int leaders)
     {
         TaskCompletionSource ignoring = new(TaskCreationOptions.RunContinuationsAsynchronously);
         WorkerScript script = new((_, _) => ignoring.Task);
@@ -248,7 +250,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task One_service_can_have_several_elections()
+    public async Task One_service_type_can_be_registered_for_several_elections()
     {
         WorkerScript script = new();
         using IHost host = await StartAsync("part/1", script, services => services.AddLeaderService<TestWorker>("part/2"));
@@ -262,7 +264,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_host_that_is_stopped_tells_all_its_leader_services_at_once()
+    public async Task A_stopping_host_cancels_all_its_leader_services_concurrently()
     {
         using CountdownEvent told = new(2);
         WorkerScript script = new(async (leadership, stopping) =>
@@ -284,7 +286,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task One_that_is_held_up_by_what_it_does_when_told_does_not_hold_up_the_others(bool isApplicationStopped)
+    public async Task A_service_that_blocks_in_its_cancellation_callback_does_not_delay_the_others(bool isApplicationStopped)
     {
         using CountdownEvent told = new(2);
         ConcurrentQueue<bool> together = [];
@@ -311,7 +313,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_service_that_hears_of_its_end_in_another_form_has_not_failed()
+    public async Task A_wrapped_cancellation_or_LockLostException_during_a_stop_is_not_logged_as_a_failure()
     {
         RecordedLog log = new();
         Queue<Exception> forms = new([new InvalidOperationException("A library's own.", new OperationCanceledException()), new LockLostException("refused")]);
@@ -333,7 +335,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task Who_leads_goes_on_being_told_after_a_refusal_that_passes()
+    public async Task Observing_the_leaders_continues_after_a_transient_error()
     {
         ServiceCollection services = new();
         services.AddSingleton<CoordinatorClient>(new ClientOf(new SemaphoresRefusedOnce()));
@@ -363,7 +365,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public void What_can_be_no_election_is_refused_at_once()
+    public void An_invalid_election_name_or_leader_count_is_rejected_at_registration()
     {
         ServiceCollection services = new();
         Assert.Contains("\"a//b\"", Assert.Throws<ArgumentException>(() => services.AddLeaderService<TestWorker>("a//b")).Message, StringComparison.Ordinal);

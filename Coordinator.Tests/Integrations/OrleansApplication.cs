@@ -11,8 +11,8 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// A silo, or an Orleans client, of an application that keeps its clustering, reminders and grain directory in Coordinator, as
-/// its configuration says.
+/// A silo or Orleans client of an application that is configured to store its clustering, reminders and grain directory
+/// in Coordinator.
 /// </summary>
 internal sealed class OrleansApplication : IAsyncDisposable
 {
@@ -24,7 +24,7 @@ internal sealed class OrleansApplication : IAsyncDisposable
 
     public SiloAddress Address => Get<ILocalSiloDetails>().SiloAddress;
 
-    /// <summary>Of the other silos and itself, as this one knows them.</summary>
+    /// <summary>This silo's view of the cluster membership, including itself.</summary>
     public ClusterMembershipSnapshot Members => Get<IClusterMembershipService>().CurrentSnapshot;
 
     public T Get<T>() where T : notnull => _host.Services.GetRequiredService<T>();
@@ -44,7 +44,7 @@ internal sealed class OrleansApplication : IAsyncDisposable
             silo.ConfigureEndpoints(IPAddress.Loopback, FreePort.Find(), FreePort.Find());
             silo.Configure<ClusterMembershipOptions>(membership => membership.TableRefreshTimeout = TimeSpan.FromMilliseconds(500));
             silo.Configure<ReminderOptions>(reminders => reminders.MinimumReminderPeriod = TimeSpan.FromMilliseconds(100));
-            // Orleans' own ends the process, which is that of the tests.
+            // The default Orleans handler would terminate the test process.
             silo.Services.AddSingleton<IFatalErrorHandler, NoEnd>();
         });
         configure?.Invoke(builder.Services);
@@ -94,7 +94,9 @@ internal sealed class OrleansApplication : IAsyncDisposable
     }
 }
 
-/// <summary>A grain that says where it is, uses the application's client, and can be reminded.</summary>
+/// <summary>
+/// A grain that reports its silo, uses the application's Coordinator client and registers a reminder.
+/// </summary>
 public interface IWhereaboutsGrain : IGrainWithStringKey
 {
     Task<SiloAddress> WhereAsync();
@@ -123,7 +125,7 @@ public sealed class WhereaboutsGrain(IServiceProvider services) : Grain, IWherea
     }
 }
 
-/// <summary>Tells a test that a reminder has come in the silo that has it as a service.</summary>
+/// <summary>A service through which the grain notifies the test that a reminder has fired in this silo.</summary>
 public sealed class ReminderNote
 {
     public TaskCompletionSource<string> Received { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

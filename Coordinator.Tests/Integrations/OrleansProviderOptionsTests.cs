@@ -14,14 +14,17 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>How the providers of an Orleans application are told where Coordinator is, and what a silo doesn't start with.</summary>
+/// <summary>
+/// Tests how the Orleans providers are configured to reach Coordinator, and which configurations prevent a silo from
+/// starting.
+/// </summary>
 public sealed class OrleansProviderOptionsTests
 {
     private const string Nowhere = "http://127.0.0.1:1";
     private const string Elsewhere = "http://127.0.0.1:2";
 
     [Fact]
-    public async Task What_one_provider_says_of_the_client_holds_for_all()
+    public async Task Client_options_set_by_one_provider_apply_to_all_providers()
     {
         await using OrleansHost host = Build(
             silo => silo.UseCoordinatorReminderService().UseCoordinatorClustering(options => options.Client.SessionTtl = TimeSpan.FromSeconds(20)),
@@ -37,7 +40,7 @@ public sealed class OrleansProviderOptionsTests
     }
 
     [Fact]
-    public async Task A_provider_with_a_client_of_its_own_uses_another_cluster()
+    public async Task A_provider_with_its_own_keyed_client_can_use_another_cluster()
     {
         await using CoordinatorClient archive = new(Elsewhere);
         await using OrleansHost host = Build(silo =>
@@ -53,7 +56,7 @@ public sealed class OrleansProviderOptionsTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_applications_own_client_is_no_way_to_a_second_cluster(bool isFirst)
+    public async Task Conflicting_endpoints_of_the_application_client_and_a_provider_fail_startup(bool isFirst)
     {
         await using OrleansHost host = Build(silo =>
         {
@@ -75,7 +78,7 @@ public sealed class OrleansProviderOptionsTests
     [InlineData("SessionTtl", "30", "Orleans:Reminders:SessionTtl is \"30\": allowed is a time")]
     [InlineData("SessionTtl", "1ms", "SessionTtl has to be from")]
     [InlineData("KeyPrefix", "a//b", "Coordinator's reminder service: KeyPrefix is \"a//b\". A segment of the name is empty")]
-    public async Task A_silo_with_a_bad_option_does_not_start_and_says_which_one_it_is(string name, string value, string message)
+    public async Task An_invalid_option_fails_silo_startup_and_is_named_in_the_error(string name, string value, string message)
     {
         await using OrleansHost host = Build(
             silo => silo.UseCoordinatorClustering(options => options.Client.Endpoints.Add(Nowhere)),
@@ -89,7 +92,7 @@ public sealed class OrleansProviderOptionsTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_silo_that_hosts_Coordinators_own_peers_is_refused(bool isPeersFirst)
+    public async Task A_silo_that_hosts_Coordinator_peers_cannot_use_Coordinator_clustering(bool isPeersFirst)
     {
         OrleansGroupOptions peers = new() { ConnectionString = "Host=127.0.0.1;Port=1;Database=none" };
         await using OrleansHost host = Build(silo =>
@@ -108,7 +111,7 @@ public sealed class OrleansProviderOptionsTests
     }
 
     [Fact]
-    public async Task With_the_longest_prefix_any_names_make_keys_that_are_possible()
+    public async Task Keys_stay_within_the_length_limit_for_any_names_with_the_longest_prefix()
     {
         string longest = new('ß', 2000);
         await using OrleansHost host = Build(silo =>
@@ -123,7 +126,7 @@ public sealed class OrleansProviderOptionsTests
             ActivationId = ActivationId.NewId(),
             SiloAddress = SiloAddress.New(System.Net.IPAddress.IPv6Loopback, 11111, int.MaxValue),
         };
-        // A key over the limit would be an ArgumentException, before anybody looks for the cluster.
+        // A key over the limit would throw ArgumentException before the client tries to reach the cluster.
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(
             () => host.Services.GetRequiredKeyedService<IGrainDirectory>(longest).Register(address));
     }
@@ -136,7 +139,9 @@ public sealed class OrleansProviderOptionsTests
         return new OrleansHost(builder.Build());
     }
 
-    /// <summary>Some of Orleans' services can only be disposed of asynchronously.</summary>
+    /// <summary>
+    /// Disposes the host asynchronously, because some Orleans services support only asynchronous disposal.
+    /// </summary>
     private sealed class OrleansHost(IHost host) : IAsyncDisposable
     {
         public IServiceProvider Services => host.Services;

@@ -4,13 +4,13 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Real silos of an application, which have nothing in common but a Coordinator cluster.</summary>
+/// <summary>Tests real application silos that share nothing but a Coordinator cluster.</summary>
 public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     private static readonly TimeSpan Patience = ServedGroup.Patience;
 
     [Fact]
-    public async Task Silos_and_clients_find_each_other_and_a_dead_silos_grains_live_on_elsewhere()
+    public async Task Silos_and_clients_find_each_other_and_the_grains_of_a_dead_silo_move_to_another_silo()
     {
         await using OrleansApplication first = await OrleansApplication.StartSiloAsync(group.Address, "shop");
         SiloAddress dead = first.Address;
@@ -24,7 +24,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
 
         Assert.True(await second.Get<IClusterMembershipService>().TryKill(dead).WaitAsync(Patience));
 
-        // It still answers in this process, until the others know.
+        // The dead silo still responds in this process until the others learn its status.
         await UntilAsync(() => Task.FromResult(second.Members.GetSiloStatus(dead) == SiloStatus.Dead));
         IWhereaboutsGrain moved = second.Grains.GetGrain<IWhereaboutsGrain>("a");
         await UntilAsync(async () => second.Address.Equals(await moved.WhereAsync().WaitAsync(Patience)));
@@ -33,7 +33,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_reminder_fires_after_all_silos_were_stopped()
+    public async Task A_reminder_fires_after_all_silos_were_restarted()
     {
         await using (OrleansApplication first = await OrleansApplication.StartSiloAsync(group.Address, "clock"))
             await first.Grains.GetGrain<IWhereaboutsGrain>("a").RemindAsync(TimeSpan.FromSeconds(1)).WaitAsync(Patience);
@@ -46,7 +46,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task While_Coordinator_is_away_a_silo_goes_on_and_then_it_catches_up()
+    public async Task A_silo_keeps_working_while_Coordinator_is_unavailable_and_then_catches_up()
     {
         await using LinkRelay relay = group.Relay();
         await using OrleansApplication first = await OrleansApplication.StartSiloAsync(ServedGroup.AddressOf(relay), "island");
@@ -55,7 +55,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
         relay.Target = null;
         relay.Cut();
 
-        // It joins meanwhile by the way that is open.
+        // Meanwhile, a second silo joins through the address that is still reachable.
         await using OrleansApplication second = await OrleansApplication.StartSiloAsync(group.Address, "island");
         Assert.Equal(first.Address, await grain.WhereAsync().WaitAsync(Patience));
         Assert.Equal(first.Address, await second.Grains.GetGrain<IWhereaboutsGrain>("a").WhereAsync().WaitAsync(Patience));
@@ -66,7 +66,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
         Assert.True(await grain.LockAsync("island/boat").WaitAsync(Patience) > 0);
     }
 
-    /// <summary>How many grains the directory has for a silo.</summary>
+    /// <summary>Returns the number of grains that the directory has registered for a silo.</summary>
     private Task<long> RegisteredAsync(string name, SiloAddress silo) => group.Client.Configuration.CountAsync(
         $"orleans/{name}/clusters/{name}/directories/default/silos/{silo.ToParsableString()}/whereabouts");
 

@@ -9,7 +9,10 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>What Orleans asks of the tables that its data is in. Their silos are built, and never started.</summary>
+/// <summary>
+/// Tests the contracts of the Orleans membership table, reminder table and grain directory. The silos are built but
+/// never started.
+/// </summary>
 public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassFixture<ServedGroup>, IAsyncLifetime
 {
     private static readonly DateTime Noon = new(2026, 5, 4, 12, 0, 0, DateTimeKind.Utc);
@@ -25,7 +28,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task A_row_is_written_only_over_the_table_that_was_read()
+    public async Task A_membership_row_is_written_only_with_the_current_table_version_and_etag()
     {
         IMembershipTable table = Table("shop", "blue");
         MembershipTableData empty = await table.ReadAllAsync(default);
@@ -47,7 +50,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task A_sign_of_life_changes_neither_version_nor_etag_and_leaves_nothing_where_no_silo_is()
+    public async Task IAmAlive_changes_neither_version_nor_etag_and_stores_nothing_for_an_unknown_silo()
     {
         IMembershipTable table = Table("shop", "green");
         MembershipEntry entry = Silo(1);
@@ -62,12 +65,12 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
         MembershipTableData after = await table.ReadAllAsync(default);
         Assert.Equal((before.Version, before.Members[0].Item2), (after.Version, after.Members[0].Item2));
         Assert.Equal(entry.ToFullString(), Assert.Single(after.Members).Item1.ToFullString());
-        // The version, the row and its sign.
+        // The table version, the row and its IAmAlive key.
         Assert.Equal(3, await CountAsync("shop/clusters/green/"));
     }
 
     [Fact]
-    public async Task Only_dead_silos_are_cleaned_up_whose_last_sign_of_life_and_last_vote_are_old()
+    public async Task Cleanup_removes_only_dead_silos_whose_last_IAmAlive_and_last_vote_are_old()
     {
         IMembershipTable table = Table("shop", "red");
         SiloStatus[] all = Enum.GetValues<SiloStatus>();
@@ -92,12 +95,12 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
         Assert.Equal(justDeclared.SiloAddress, Assert.Single(left, entry => entry.Status == SiloStatus.Dead).SiloAddress);
         await table.CleanupDefunctSiloEntriesAsync(Noon.AddDays(1), default);
         Assert.Equal(all.Length - 1, (await table.ReadAllAsync(default)).Members.Count);
-        // The version, and of each silo its row and its sign.
+        // The table version, plus a row and an IAmAlive key for each silo.
         Assert.Equal(1 + (2 * (all.Length - 1)), await CountAsync("shop/clusters/red/"));
     }
 
     [Fact]
-    public async Task Applications_with_any_names_are_side_by_side()
+    public async Task Applications_with_arbitrary_service_and_cluster_ids_do_not_collide()
     {
         string[] names =
         [
@@ -116,10 +119,10 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task Reminders_are_read_by_ranges_of_hash_codes_that_may_wrap()
+    public async Task Reminders_are_read_by_hash_ranges_that_can_wrap_around()
     {
         IReminderTable table = Build("ring", "blue").GetRequiredService<IReminderTable>();
-        // More than a page has.
+        // More reminders than fit on one page.
         GrainId[] grains = [.. Enumerable.Range(0, 1200).Select(i => GrainId.Create("clock", $"{i}/Ä"))];
         ParallelOptions some = new() { MaxDegreeOfParallelism = 200 };
         await Parallel.ForEachAsync(grains, some, async (grain, token) => await table.UpsertRow(Reminder(grain, "/"), token));
@@ -138,7 +141,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task A_reminder_is_removed_only_as_it_was_read()
+    public async Task A_reminder_is_removed_only_with_its_current_etag()
     {
         IReminderTable table = Build("etag", "blue").GetRequiredService<IReminderTable>();
         GrainId grain = GrainId.Create("clock", new string('a', 2000));
@@ -157,7 +160,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task A_registration_gives_way_only_to_one_that_knows_it()
+    public async Task A_registration_is_replaced_only_by_one_that_names_it_as_the_previous_address()
     {
         IGrainDirectory directory = Directory("moves");
         GrainAddress first = Address("a/b", 1), second = Address("a/b", 2), third = Address("a/b", 1);
@@ -175,7 +178,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task Of_a_dead_silo_only_its_own_grains_are_removed_and_every_silo_may_do_it()
+    public async Task Unregistering_a_dead_silo_removes_only_its_grains_and_can_run_concurrently()
     {
         IGrainDirectory directory = Directory("deaths");
         GrainAddress[] gone = [.. Enumerable.Range(0, 100).Select(i => Address($"{i}", 1))];
@@ -188,12 +191,12 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
 
         Assert.Equal(moved, await directory.Lookup(moved.GrainId));
         Assert.Equal(other, await directory.Lookup(other.GrainId));
-        // Each has two keys.
+        // Each registration has two keys.
         Assert.Equal(4, await CountAsync("deaths/"));
     }
 
     [Fact]
-    public async Task Thousands_of_grains_and_reminders_are_asked_for_at_once()
+    public async Task Thousands_of_concurrent_directory_and_reminder_requests_succeed()
     {
         IServiceProvider silo = Build("calls", "blue");
         IGrainDirectory directory = silo.GetRequiredKeyedService<IGrainDirectory>(GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY);

@@ -11,8 +11,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// A whole group on a real PostgreSQL, in the process of the tests, served at a loopback port. The tests of a class share it:
-/// each has names of its own.
+/// A complete in-process group on a real PostgreSQL, served on a loopback port. The tests of a class share it, so each
+/// test uses its own names.
 /// </summary>
 public sealed class ServedGroup : IAsyncLifetime
 {
@@ -24,7 +24,7 @@ public sealed class ServedGroup : IAsyncLifetime
 
     public string Address => _served!.Address.ToString().TrimEnd('/');
 
-    /// <summary>The tests' own.</summary>
+    /// <summary>The client that the tests share.</summary>
     public CoordinatorClient Client { get; private set; } = null!;
 
     public async Task InitializeAsync()
@@ -50,11 +50,11 @@ public sealed class ServedGroup : IAsyncLifetime
         await _server.DisposeAsync();
     }
 
-    /// <summary>The same group by another silo's interfaces.</summary>
+    /// <summary>Serves the same group through the interfaces of an additional server.</summary>
     internal Task<HttpTestSilo> ServeAsync(Action<HttpInterfaceOptions>? configure = null) =>
         HttpTestSilo.StartAsync([_silo![0].Gateway], configure, clusterId: _silo.ClusterId.ToString());
 
-    /// <summary>A way to it that a test can cut.</summary>
+    /// <summary>Creates a relay to the server that a test can disconnect.</summary>
     internal LinkRelay Relay(bool isUp = true) => new(keepsWhatIsSaid: false) { Target = isUp ? Listener : null };
 
     internal System.Net.IPEndPoint Listener => new(System.Net.IPAddress.Loopback, _served!.Address.Port);

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Files of settings as people save them.</summary>
+/// <summary>Tests settings files in the formats and encodings that users save.</summary>
 public sealed class SettingsFileTests
 {
     private const string AppSettings = """
@@ -42,7 +42,7 @@ public sealed class SettingsFileTests
 
     [Theory]
     [MemberData(nameof(Encodings))]
-    public void AppSettings_are_read_in_any_encoding(string encoding) => Assert.Equal(
+    public void JSON_files_are_read_in_any_Unicode_encoding(string encoding) => Assert.Equal(
         [
             new("Shop:Name", "Café \"Süd\""),
             new("Shop:Items", "10", IsJson: true),
@@ -51,17 +51,17 @@ public sealed class SettingsFileTests
             new("Shop:Sizes", """["S","M"]""", IsJson: true),
             new("Shop:Empty", "{}", IsJson: true),
             new("Logging:LogLevel:Default", "Warning"),
-            // As keys these names would mean other settings.
+            // Split into keys, these names would denote different settings.
             new("Paths", """{"/api":"v1","b__c":2}""", IsJson: true),
         ],
         SettingsFile.Parse(Encode(AppSettings, encoding), "appsettings.json"));
 
     [Theory]
     [MemberData(nameof(Encodings))]
-    public void Env_files_are_read_in_any_encoding(string encoding) => Assert.Equal(
+    public void Env_files_are_read_in_any_Unicode_encoding(string encoding) => Assert.Equal(
         [
             new("Shop:Name", "Café \"Süd\""),
-            // Of two lines for one setting the later one counts.
+            // If two lines set the same setting, the later line wins.
             new("shop:items", "11"),
             new("Shop:Url", "http://localhost/#top"),
             new("Shop:Open", "true"),
@@ -89,7 +89,7 @@ public sealed class SettingsFileTests
     [InlineData(".env", "$env:a='x';$env:b='y'", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 12.")]
     [InlineData(".env", "$env:a=1; $env:b=2", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 11.")]
     [InlineData(".env", "set a=1&&set b=2", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 10.")]
-    public void What_is_wrong_is_said_with_its_place(string name, string text, string message) => Assert.StartsWith(
+    public void A_syntax_error_is_reported_with_its_position(string name, string text, string message) => Assert.StartsWith(
         message, Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.UTF8.GetBytes(text), name)).Message, StringComparison.Ordinal);
 
     [Theory]
@@ -100,7 +100,7 @@ public sealed class SettingsFileTests
     [InlineData("declare -x Shop__Name=\"Ada\"")]
     [InlineData("Shop__Name=\"Ada\" ; was Shop__Owner=Bea")]
     [InlineData("; of the shop\nShop__Name=Ada")]
-    public void Scripts_that_set_variables_are_read_too(string text) =>
+    public void Shell_scripts_that_set_variables_can_be_read(string text) =>
         Assert.Equal([new("Shop:Name", "Ada")], SettingsFile.Parse(Encoding.UTF8.GetBytes(text), "shop.env"));
 
     [Theory]
@@ -109,7 +109,7 @@ public sealed class SettingsFileTests
     [InlineData("set Folder=\"C:\\new\"", "C:\\new")]
     [InlineData("set Folder=reset; then set it", "reset; then set it")]
     [InlineData("export Folder=\"C:\\\\new\\n\"", "C:\\new\n")]
-    public void A_backslash_is_what_it_is_to_the_shell_of_the_script(string text, string value) =>
+    public void A_backslash_follows_the_escaping_rules_of_the_script_shell(string text, string value) =>
         Assert.Equal([new("Folder", value)], SettingsFile.Parse(Encoding.UTF8.GetBytes(text), "shop.env"));
 
     [Theory]
@@ -118,19 +118,19 @@ public sealed class SettingsFileTests
     [InlineData("""[{ "key": "Shop/", "flags": 0, "value": "" }, { "key": "Shop/Name", "flags": 0, "value": "QWRh" }]""")]
     [InlineData("""{ "header": { "revision": 3 }, "kvs": [{ "key": "U2hvcC9OYW1l", "version": 1, "value": "QWRh" }], "count": 1 }""")]
     [InlineData("""{ "apiVersion": "v1", "kind": "ConfigMap", "data": { "Shop__Name": "Ada" } }""")]
-    public void What_other_tools_export_is_read_as_it_is_meant(string json) =>
+    public void The_export_formats_of_other_tools_are_recognized(string json) =>
         Assert.Equal([new("Shop:Name", "Ada")], SettingsFile.Parse(Encoding.UTF8.GetBytes(json)));
 
     [Fact]
-    public void A_file_in_an_old_code_page_is_refused() => Assert.Contains(
+    public void A_file_in_a_legacy_code_page_is_rejected() => Assert.Contains(
         "UTF-8 or UTF-16", Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.Latin1.GetBytes("a=é"), "x.env")).Message, StringComparison.Ordinal);
 
     [Theory]
     [InlineData(SettingsFormat.Json)]
     [InlineData(SettingsFormat.Env)]
-    public void What_is_written_means_the_same_to_an_application(SettingsFormat format)
+    public void Formatted_settings_load_with_the_same_values(SettingsFormat format)
     {
-        // No variable can have that name.
+        // An environment variable cannot represent the name "b__c".
         string all = format == SettingsFormat.Json ? AppSettings : AppSettings.Replace("b__c", "b", StringComparison.Ordinal);
         IReadOnlyList<Setting> settings = SettingsFile.Parse(Encoding.UTF8.GetBytes(all));
 
@@ -139,7 +139,7 @@ public sealed class SettingsFileTests
         Dictionary<string, string?> expected = Load(SettingsFormat.Json, all);
         expected["Shop"] = "a shop";
         expected["Shop:Sizes:1"] = "L";
-        // An environment variable has no null.
+        // An environment variable cannot be null.
         Assert.Equal(
             expected.Select(pair => (pair.Key, pair.Value ?? "")).Where(pair => pair.Item2.Length > 0).Order(),
             Load(format, text).Select(pair => (pair.Key, pair.Value ?? "")).Where(pair => pair.Item2.Length > 0).Order());
@@ -152,7 +152,7 @@ public sealed class SettingsFileTests
     [InlineData("$(touch x)")]
     [InlineData("a[`touch x`]")]
     [InlineData("a=b")]
-    public void A_name_of_which_a_shell_could_run_a_part_is_no_variable(string name)
+    public void A_name_that_a_shell_could_execute_cannot_be_written_as_an_environment_variable(string name)
     {
         Setting[] settings = [new(name, "1")];
         Assert.Contains("environment variable", Assert.Throws<FormatException>(() => SettingsFile.Format(settings, SettingsFormat.Env)).Message, StringComparison.Ordinal);
@@ -162,7 +162,7 @@ public sealed class SettingsFileTests
     }
 
     [Fact]
-    public void Names_that_NET_has_and_shells_only_pass_over_are_written_as_before() => Assert.Equal(
+    public void Names_with_dots_hyphens_or_non_ASCII_letters_can_be_written_as_environment_variables() => Assert.Equal(
         "Logging__LogLevel__Microsoft.AspNetCore=Warning\nGr\u00f6\u00dfe-1=2\n",
         SettingsFile.Format([new("Logging:LogLevel:Microsoft.AspNetCore", "Warning"), new("Gr\u00f6\u00dfe-1", "2")], SettingsFormat.Env));
 
@@ -178,7 +178,7 @@ public sealed class SettingsFileTests
 
     private static byte[] Encode(string text, string encoding)
     {
-        // As Windows saves them.
+        // Use Windows line endings.
         text = text.ReplaceLineEndings("\r\n");
         return encoding switch
         {

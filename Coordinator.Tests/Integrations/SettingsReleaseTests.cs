@@ -13,7 +13,10 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Settings that are released: checked by those who would run with them, live for some first, and gone when they do them no good.</summary>
+/// <summary>
+/// Tests settings rollouts. The affected instances validate a rollout, labeled instances get it first, and it is
+/// dropped if it makes them unhealthy.
+/// </summary>
 public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper output) : IClassFixture<ServedGroup>, IDisposable
 {
     private static readonly TimeSpan Patience = ServedGroup.Patience;
@@ -25,11 +28,11 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public Task What_one_instance_refuses_reaches_none_and_says_which_option_and_why() => RefuseAsync("few", 5);
+    public Task A_rollout_rejected_by_one_instance_reaches_no_instance_and_reports_the_option_and_reason() => RefuseAsync("few", 5);
 
     [Fact]
     [Trait("Category", "Long")]
-    public Task What_one_of_fifty_instances_refuses_reaches_none() => RefuseAsync("fifty", 50);
+    public Task A_rollout_rejected_by_one_of_fifty_instances_reaches_no_instance() => RefuseAsync("fifty", 50);
 
     private async Task RefuseAsync(string prefix, int count)
     {
@@ -59,7 +62,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_release_is_live_for_a_label_until_it_is_published_and_dropped_it_leaves_what_was()
+    public async Task A_rollout_applies_only_to_its_label_until_published_and_dropping_it_restores_the_old_values()
     {
         await Stored.PutAsync("first/Shop/Items", "5");
         await Stored.PutAsync("first/Shop/Name", "old");
@@ -69,11 +72,11 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await UntilAsync(() => canary.Shop is { Items: 6, Name: "new" });
         Assert.Equal((5, "old", 5), (other.Shop.Items, other.Shop.Name, int.Parse((await Stored.GetAsync("first/Shop/Items"))!.GetString(), null)));
         await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("first/Shop/", [new("Items", "7")]));
-        // One that starts gets the same by the same rule.
+        // An instance that starts later with the label gets the same rollout.
         await using (ShopApplication later = await StartAsync("first", "eu, canary"))
         {
             Assert.Equal(6, later.Shop.Items);
-            // One whose farewell is lost during its trial takes the release with it.
+            // Wait for adoption. If an instance stops during its trial and its goodbye is lost, the rollout is dropped.
             await UntilAsync(async () => (await Stored.FindInstancesAsync("first")).Where(same => same.Releases.Count == 1).Sum(same => same.Count) == 2);
             await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
         }
@@ -82,7 +85,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await release.PublishAsync();
         await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
         await UntilAsync(() => other.Shop.Items == 6 && canary.Shop.Items == 6);
-        // It never went back on the way.
+        // The canary never reverted to the old value in between.
         Assert.DoesNotContain(5, canary.Seen.SkipWhile(items => items == 5));
 
         await Stored.PutAsync("first/Shop/Name", "somebody's");
@@ -95,7 +98,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_that_hears_late_of_the_end_of_its_release_has_no_part_of_it_on_top_of_the_next_one()
+    public async Task A_canary_that_learns_late_of_a_dropped_rollout_does_not_mix_it_with_the_next_rollout()
     {
         ReleaseOptions atOnce = new() { WithoutCheck = true };
         TaskCompletionSource validating = new(TaskCreationOptions.RunContinuationsAsynchronously), mayGoOn = new();
@@ -110,7 +113,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         {
             SettingsRelease first = await Stored.ReleaseAsync("late/", [new("Shop:Items", "6"), new("Shop:Name", "first")], "canary", atOnce);
             await UntilAsync(() => settings["Shop:Name"] == "first");
-            // While it validates this one it takes no other news of releases.
+            // While the canary validates this rollout, it processes no other rollout updates.
             await Stored.ReleaseAsync("late/Shop/", [new("City", "Slow")], "canary", atOnce);
             await validating.Task.WaitAsync(Patience);
 
@@ -127,12 +130,12 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_has_no_release_without_the_changes_that_were_made_before_it()
+    public async Task A_canary_applies_a_rollout_only_together_with_all_earlier_changes()
     {
         IConfigurationRoot settings = await ConfigureAsync("early", "canary");
         using var ending = (IDisposable)settings;
         using ManualResetEventSlim mayGoOn = new();
-        // While it is told of this change, its watch of the settings waits for a second.
+        // While this change callback blocks, the settings watch stalls for a second.
         using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(Patience), null);
         await Stored.PutAsync("early/Shop/Name", "first");
         await UntilAsync(() => settings["Shop:Name"] == "first");
@@ -146,7 +149,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_that_hears_late_of_its_settings_does_not_go_back_behind_a_release_that_was_published()
+    public async Task A_canary_with_a_lagging_settings_watch_does_not_revert_a_published_rollout()
     {
         ReleaseOptions atOnce = new() { WithoutCheck = true };
         await Stored.PutAsync("behind/Shop/Items", "5");
@@ -173,7 +176,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task What_makes_a_canary_unhealthy_is_dropped_by_itself_and_touches_no_other_key()
+    public async Task A_rollout_that_makes_a_canary_unhealthy_is_dropped_automatically_without_touching_other_keys()
     {
         await Stored.PutAsync("ill/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("ill", "canary"), other = await StartAsync("ill");
@@ -183,7 +186,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         ConfigRevision beside = await Stored.PutAsync("ill/Other", "1");
         CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(Patience));
 
-        // Some four seconds, where the machine has time.
+        // This takes about four seconds on an idle machine.
         output.WriteLine($"Dropped after {Stopwatch.GetElapsedTime(released).TotalSeconds:0.0} s");
         Assert.Contains("thirteen", dropped.Message, StringComparison.Ordinal);
         await UntilAsync(() => canary.Shop.Items == 5);
@@ -193,12 +196,12 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task What_a_new_canary_can_not_start_with_is_dropped()
+    public async Task A_rollout_with_which_a_new_canary_cannot_start_is_dropped()
     {
         await Stored.PutAsync("start/Shop/Items", "5");
         await using ShopApplication other = await StartAsync("start");
 
-        // Its options refuse it: it starts with what all others have.
+        // The canary's options validation rejects the rollout, so it starts with the published settings.
         SettingsRelease refused = await Stored.ReleaseAsync("start/", [new("Shop:Items", "20")], first: "canary");
         CoordinatorException why;
         await using (ShopApplication careful = await StartAsync("start", "canary", max: 10))
@@ -208,7 +211,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         }
         Assert.Contains("ShopOptions: At most 10 items.", why.Message, StringComparison.Ordinal);
 
-        // Something else breaks at the start.
+        // This time the options are valid, but a hosted service fails at startup.
         SettingsRelease fatal = await Stored.ReleaseAsync("start/", [new("Shop:Items", "21")], first: "canary");
         await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("start", "canary", fatal: 21));
         why = await Assert.ThrowsAsync<CoordinatorException>(() => fatal.WaitUntilAdoptedAsync().WaitAsync(Patience));
@@ -217,7 +220,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_that_can_not_bind_what_nobody_has_checked_never_has_it()
+    public async Task A_canary_never_applies_an_unchecked_rollout_that_it_cannot_bind()
     {
         await Stored.PutAsync("blind/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("blind", "canary");
@@ -230,7 +233,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_host_that_is_built_and_never_started_has_nothing_against_a_release_and_makes_no_health_checks()
+    public async Task A_host_that_is_built_but_never_started_does_not_reject_a_rollout_or_run_health_checks()
     {
         await Stored.PutAsync("job/Shop/Items", "5");
         SettingsRelease release = await Stored.ReleaseAsync("job/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { WithoutCheck = true });
@@ -253,7 +256,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_short_lived_host_with_the_same_configuration_is_not_asked_once_it_is_gone()
+    public async Task A_disposed_host_that_shared_the_configuration_no_longer_validates_rollouts()
     {
         await Stored.PutAsync("chained/Shop/Items", "5");
         IConfigurationRoot shared = await ConfigureAsync("chained");
@@ -277,7 +280,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_release_for_some_does_not_come_out_over_what_somebody_has_changed_or_released_meanwhile()
+    public async Task A_canary_rollout_fails_if_its_keys_were_changed_or_rolled_out_concurrently()
     {
         await Stored.PutAsync("race/Shop/Items", "5");
         Task<StoredRelease> ReleaseAsync(string prefix, Func<Task> meanwhile) => Begin(new BusyStore(new ClientReleaseStore(Stored), meanwhile), prefix);
@@ -299,7 +302,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_plain_put_is_checked_where_the_servers_say_so()
+    public async Task A_plain_put_below_a_checked_prefix_is_validated()
     {
         await Stored.PutAsync("plain/Shop/Items", "5");
         await using ShopApplication application = await StartAsync("plain", max: 10);
@@ -317,10 +320,10 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
         Assert.Null(await PutAsync("9"));
         await UntilAsync(() => application.Shop.Items == 9);
-        // Of what nobody follows.
+        // No instance uses this prefix, so the put is not validated.
         await client.Configuration.PutAsync("other/Shop/Items", "11");
 
-        // Again, where the instance has not answered within the silo's two seconds.
+        // Retry if the instance did not respond within the server's two-second limit.
         async Task<Exception?> PutAsync(string items)
         {
             Exception? fault = null;
@@ -331,19 +334,19 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task Where_values_are_encrypted_those_of_releases_are_too()
+    public async Task Rollouts_are_encrypted_when_a_secret_key_is_configured()
     {
         await using HttpTestSilo silo = await group.ServeAsync(options => options.SecretKeys = [new byte[32]]);
         await using CoordinatorClient client = new(silo.Address.ToString().TrimEnd('/'));
         await client.Configuration.ReleaseAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { WithoutCheck = true });
 
         Assert.Contains("swordfish", (await client.Configuration.GetAsync("~releases/vault/~release"))!.GetString(), StringComparison.Ordinal);
-        // By a silo without the key, as the databases have it.
+        // Read through a server without the key, which sees the value as it is stored.
         Assert.Contains("can't be decrypted", (await Assert.ThrowsAsync<CoordinatorException>(() => Stored.GetAsync("~releases/vault/~release"))).Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Over_HTTP_settings_are_released_and_dropped_as_well()
+    public async Task Rollouts_can_be_started_and_dropped_over_HTTP()
     {
         await Stored.PutAsync("http/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("http", "canary");
@@ -367,7 +370,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_canary_keeps_its_version_when_it_restarts_without_the_service()
+    public async Task A_canary_keeps_its_rollout_when_it_restarts_while_the_cluster_is_unavailable()
     {
         await Stored.PutAsync("away/Shop/Items", "5");
         string copy = Path.Combine(_folder.FullName, "copy.json");
@@ -379,7 +382,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
             await UntilAsync(async () => (await Stored.FindInstancesAsync("away")).Any(same => same.Releases.Count == 1));
         }
 
-        // On the same machine, with the same file.
+        // Both instances start on the same machine with the same copy file.
         await using ShopApplication again = await ShopApplication.StartAsync("away", "http://127.0.0.1:1", "canary", copy: copy);
         await using ShopApplication other = await ShopApplication.StartAsync("away", "http://127.0.0.1:1", copy: copy);
 
@@ -387,7 +390,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task Where_nobody_can_check_them_settings_are_released_only_if_the_caller_says_so()
+    public async Task A_rollout_that_no_instance_can_validate_requires_WithoutCheck()
     {
         CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("nobody/", [new("a", "1")]));
         Assert.Equal(ErrorCodes.ReleaseNotChecked, refused.Code);
@@ -403,7 +406,10 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         .AddInMemoryCollection([new("Coordinator:Endpoints", group.Address), new("Coordinator:Labels", labels)])
         .AddCoordinator(prefix, options => options.StartTimeout = Patience).Build());
 
-    /// <summary>Ends when the service knows of it, as a release waits only briefly for unknown ones.</summary>
+    /// <summary>
+    /// Starts an application and waits until the cluster knows it, because a rollout waits only briefly for unknown
+    /// instances.
+    /// </summary>
     private async Task<ShopApplication> StartAsync(
         string prefix, string? labels = null, int max = 100, string? copy = null, string? address = null, int fatal = 0)
     {
@@ -414,7 +420,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         return started;
     }
 
-    /// <summary>Somebody else does something right before the first transaction.</summary>
+    /// <summary>A store that runs a concurrent change just before the first transaction.</summary>
     private sealed class BusyStore(IReleaseStore store, Func<Task> meanwhile) : IReleaseStore
     {
         private bool _isDone;

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Settings from files to a cluster, and back.</summary>
+/// <summary>Tests importing settings into a cluster and exporting them again.</summary>
 public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     private static readonly Setting[] File =
@@ -16,7 +16,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     private CoordinatorConfiguration Stored => group.Client.Configuration;
 
     [Fact]
-    public async Task What_is_imported_is_exported_and_a_second_time_nothing_changes()
+    public async Task Imported_settings_are_exported_unchanged_and_a_second_import_changes_nothing()
     {
         ImportResult first = await Stored.ImportAsync("there/", File);
         ImportResult second = await Stored.ImportAsync("/there", File);
@@ -32,7 +32,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [InlineData("two\nlines\n")]
     [InlineData("\"quoted\"")]
     [InlineData("")]
-    public async Task Text_stays_what_it_is_whatever_it_looks_like(string text)
+    public async Task A_text_value_stays_text_even_if_it_resembles_JSON(string text)
     {
         await Stored.ImportAsync("text/", [new("Text", text)]);
 
@@ -45,7 +45,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_setting_keeps_the_key_that_it_has_and_a_list_is_replaced_whole()
+    public async Task An_import_reuses_existing_keys_and_replaces_a_list_as_a_whole()
     {
         await Stored.PutAsync("kept/shop__currency", "CHF");
         await Stored.PutAsync("kept/Shop/Sizes/2", "XL");
@@ -68,7 +68,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [InlineData("""{ "Db": {} }""")]
     [InlineData("""{ "Db": { "text/css": "B" } }""")]
     [InlineData("""{ "Db": { "text/css": "B", "Name": "shop" } }""")]
-    public async Task What_a_file_does_not_name_stays(string json)
+    public async Task Settings_that_the_file_does_not_mention_are_kept(string json)
     {
         await Stored.PutAsync("stays/Db/Password", "x");
         await Stored.PutAsync("stays/Db/Name", "shop");
@@ -86,7 +86,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [Theory]
     [InlineData("""{ "Sizes": ["S","M","L"] }""")]
     [InlineData("Sizes__0=S\nSizes__1=M\nSizes__2=L")]
-    public async Task A_list_that_has_become_shorter_in_an_env_file_leaves_nothing_of_the_longer_one(string before)
+    public async Task Importing_a_shorter_list_from_an_env_file_removes_the_extra_items(string before)
     {
         string prefix = $"shorter{before.Length}/";
         await Stored.ImportAsync(prefix, SettingsFile.Parse(Encoding.UTF8.GetBytes(before)));
@@ -98,7 +98,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_list_whose_items_have_keys_of_their_own_is_known_for_the_same()
+    public async Task A_list_stored_with_one_key_per_item_is_recognized_as_unchanged()
     {
         await Stored.PutAsync("items/Sizes/0", "S");
         await Stored.PutAsync("items/Sizes/1", "M");
@@ -113,7 +113,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_feature_that_is_switched_off_has_no_conditions_any_more()
+    public async Task Importing_false_for_a_feature_removes_its_filters()
     {
         await Stored.ImportAsync("flags/", SettingsFile.Parse("""{ "FeatureManagement": { "Rollout": { "EnabledFor": [{ "Name": "AlwaysOn" }] } } }"""u8));
 
@@ -124,12 +124,12 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         Assert.Empty(settings.GetSection("FeatureManagement:Rollout").GetChildren());
     }
 
-    /// <summary>Beside a plain "true" conditions mean nothing.</summary>
+    /// <summary>Filters have no effect while the feature also has the plain value "true".</summary>
     [Theory]
     [InlineData("Management/Beta", "true", false)]
     [InlineData("Management/Beta", "true", true)]
     [InlineData("Management", """{"Beta":true,"Old":true}""", false)]
-    public async Task A_feature_that_gets_conditions_is_no_longer_on_for_everybody(string key, string value, bool isLater)
+    public async Task Importing_filters_for_a_feature_removes_its_unconditional_true(string key, string value, bool isLater)
     {
         string prefix = $"conditions{key.Length}{isLater}/";
         byte[] file = """{ "Management": { "Beta": { "EnabledFor": [{ "Name": "Percentage" }] } } }"""u8.ToArray();
@@ -145,7 +145,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_variable_may_have_a_value_and_items()
+    public async Task A_variable_can_have_both_a_value_and_list_items()
     {
         await Stored.ImportAsync("both/", SettingsFile.Parse("Sizes=many\nSizes__0=S"u8));
 
@@ -156,7 +156,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [Theory]
     [InlineData(20)]
     [InlineData(150)]
-    public async Task Of_two_imports_at_once_one_wins_whole(int settings)
+    public async Task One_of_two_concurrent_imports_wins_completely(int settings)
     {
         for (int i = 0; i < 10; i++)
         {
@@ -173,7 +173,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_setting_that_cannot_be_stored_is_named_before_the_first_is_written()
+    public async Task A_setting_that_cannot_be_stored_is_reported_before_anything_is_written()
     {
         Setting[] many = [.. Enumerable.Range(0, 200).Select(i => new Setting($"Item{i:000}", i == 180 ? new string('x', 1024 * 1024 + 1) : "1"))];
 
@@ -184,7 +184,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [Theory]
     [InlineData("colon:", "colon:Shop:Currency")]
     [InlineData("line__", "line__Shop__Currency")]
-    public async Task New_keys_are_separated_as_their_prefix_is(string prefix, string key)
+    public async Task New_keys_use_the_separator_of_their_prefix(string prefix, string key)
     {
         Assert.Equal([key], (await Stored.ImportAsync(prefix, [new("Shop:Currency", "EUR")])).Written);
         using var settings = (ConfigurationRoot)Read(prefix);
@@ -192,7 +192,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task What_no_file_can_have_is_left_out_by_name()
+    public async Task An_export_skips_and_reports_binary_values_and_invalid_JSON()
     {
         await Stored.PutAsync("pictures/Logo", new byte[] { 0x89, 0x50, 0, 1, 0xFF });
         await Stored.PutAsync("pictures/Broken", "{", new() { ContentType = "application/json" });
@@ -205,7 +205,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task After_a_roll_back_the_key_counts_that_counted_then()
+    public async Task A_rollback_restores_which_of_two_equivalent_keys_takes_precedence()
     {
         await Stored.PutAsync("back/currency", "CHF");
         long then = (await Stored.PutAsync("back/Currency", "EUR")).Revision;
@@ -219,7 +219,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task After_a_roll_back_a_feature_is_off_or_has_conditions_as_then()
+    public async Task A_rollback_restores_whether_a_feature_was_off_or_had_filters()
     {
         await Stored.PutAsync("features/Off/EnabledFor", """[{"Name":"AlwaysOn"}]""");
         await Stored.PutAsync("features/Off", "false");
@@ -235,7 +235,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task More_settings_than_a_transaction_takes_are_imported()
+    public async Task An_import_can_exceed_the_transaction_limit()
     {
         Setting[] many = [.. Enumerable.Range(0, 300).Select(i => new Setting($"Item{i:000}", i == 0 ? new string('x', 1024 * 1024) : "1"))];
 
@@ -248,7 +248,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [Theory]
     [InlineData("odd/__x")]
     [InlineData("odd/:x")]
-    public async Task A_key_that_can_be_no_setting_of_a_file_is_named(string key)
+    public async Task An_export_fails_and_names_a_key_that_is_not_a_valid_setting_name(string key)
     {
         await Stored.PutAsync("odd/a", "1");
         await Stored.PutAsync(key, "1");
@@ -261,7 +261,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task What_can_be_no_key_is_refused_before_anything_is_written()
+    public async Task Invalid_or_duplicate_setting_names_are_rejected_before_anything_is_written()
     {
         Assert.Contains("\"a::b\"", (await Assert.ThrowsAsync<ArgumentException>(
             () => Stored.ImportAsync("none/", [new("a", "1"), new("a::b", "1")]))).Message, StringComparison.Ordinal);

@@ -9,7 +9,10 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>An application as users have it, which follows its settings: validated options, and a health check that thirteen items make fail.</summary>
+/// <summary>
+/// A typical application that follows its settings. It has validated options, and a health check that fails when the
+/// item count is 13.
+/// </summary>
 internal sealed class ShopApplication : IAsyncDisposable
 {
     private readonly IHost _host;
@@ -31,14 +34,15 @@ internal sealed class ShopApplication : IAsyncDisposable
 
     public ShopOptions Shop => _monitor.CurrentValue;
 
-    /// <summary>How often it was told that its settings have changed.</summary>
+    /// <summary>The number of change notifications that the application has received.</summary>
     public int Changes => Volatile.Read(ref _changes);
 
     public ConcurrentQueue<int> Seen { get; } = [];
 
-    /// <param name="addresses">Separated by commas.</param>
-    /// <param name="max">More items its options refuse.</param>
-    /// <param name="fatal">With so many items it doesn't start.</param>
+    /// <summary>Starts the application.</summary>
+    /// <param name="addresses">The server addresses, separated by commas.</param>
+    /// <param name="max">The highest item count that options validation accepts.</param>
+    /// <param name="fatal">The item count at which the application fails to start.</param>
     public static async Task<ShopApplication> StartAsync(
         string prefix, string addresses, string? labels = null, int max = 100, string? copy = null, int fatal = 0)
     {

@@ -4,14 +4,14 @@ using Coordinator.Hosting;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>What a test's leader service does, and each time that it came to lead, in one host.</summary>
+/// <summary>Defines what the leader service of one host does, and records each of its leadership terms.</summary>
 internal sealed class WorkerScript(Func<HoldingHandle, CancellationToken, Task>? work = null)
 {
     private readonly Channel<Term> _terms = Channel.CreateUnbounded<Term>();
 
     public Func<HoldingHandle, CancellationToken, Task> Work { get; set; } = work ?? UntilToldAsync;
 
-    /// <summary>Called when a term begins, before anybody else hears of it.</summary>
+    /// <summary>Called when a term begins, before the test is notified.</summary>
     public Action<Term> Begun { get; init; } = _ => { };
 
     public int Terms { get; private set; }
@@ -19,7 +19,7 @@ internal sealed class WorkerScript(Func<HoldingHandle, CancellationToken, Task>?
     public static Task UntilToldAsync(HoldingHandle leadership, CancellationToken stopping) =>
         Task.Delay(Timeout.InfiniteTimeSpan, stopping);
 
-    /// <summary>The next time that the host leads.</summary>
+    /// <summary>Waits for the host's next leadership term.</summary>
     public Task<Term> NextAsync() => _terms.Reader.ReadAsync().AsTask().WaitAsync(ServedGroup.Patience);
 
     public async Task RunAsync(HoldingHandle leadership, CancellationToken stopping)
@@ -48,7 +48,7 @@ internal sealed record Term(HoldingHandle Leadership, CancellationToken Stopping
     public Task EndedAsync() => Ended.Task.WaitAsync(ServedGroup.Patience);
 }
 
-/// <summary>The service itself, with something of its own scope.</summary>
+/// <summary>The leader service under test. It checks that each term gets its own scoped service.</summary>
 internal sealed class TestWorker(WorkerScript script, ScopedPart part) : LeaderBackgroundService
 {
     protected override Task ExecuteAsync(HoldingHandle leadership, CancellationToken stoppingToken)

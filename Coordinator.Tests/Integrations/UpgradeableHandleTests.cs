@@ -5,11 +5,13 @@ using Medallion.Threading;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>What DistributedLock's upgradeable read locks say of a deadlock, against a cluster in this process.</summary>
+/// <summary>
+/// Tests how DistributedLock's upgradeable read locks report a deadlock, against an in-process cluster.
+/// </summary>
 public sealed class UpgradeableHandleTests
 {
     [Fact]
-    public async Task An_upgrade_that_would_wait_for_ever_is_refused_in_each_form_as_a_deadlock()
+    public async Task Every_upgrade_method_throws_DeadlockException_if_it_would_wait_forever()
     {
         await using TestCluster cluster = new();
         CoordinatorClient first = cluster.CreateClient("first", client => client.RefusesDeadlocks = true);

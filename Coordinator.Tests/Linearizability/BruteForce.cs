@@ -3,8 +3,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// The definition itself, for small histories: tries every order that keeps real time, with no memory and no
-/// cleverness, and shares nothing with the checker but the model.
+/// A direct implementation of the definition of linearizability, for small histories. It tries every order that
+/// respects real time, without caching or pruning, and shares only the model with the checker.
 /// </summary>
 internal static class BruteForce
 {
@@ -14,7 +14,9 @@ internal static class BruteForce
         where TOutput : class =>
         Extends(model, model.Initial, operations);
 
-    /// <summary>Whether an order obeys the model and real time, and leaves out unknown outcomes only.</summary>
+    /// <summary>
+    /// Returns whether an order satisfies the model and real time, and omits only operations with unknown outcomes.
+    /// </summary>
     public static bool IsWitness<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, IReadOnlyList<Operation<TInput, TOutput>> operations,
         IReadOnlyList<int> order)

@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>The checker against the definition, on thousands of small histories, with each model.</summary>
+/// <summary>Compares the checker with brute force on thousands of small histories for each model.</summary>
 public sealed class BruteForceTests(ITestOutputHelper output)
 {
     private const int Histories = 1_500;

@@ -14,7 +14,7 @@ public sealed class ConfigModelTests
         "k", new ConfigExpectation.ValueIs(expected), new ConfigAction.Put(value), new ConfigAction.Delete());
 
     [Fact]
-    public void A_life_of_a_key_is_linearizable()
+    public void A_sequential_key_lifecycle_is_linearizable()
     {
         Run(Get, new ConfigOutput.NotFound());
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
@@ -49,7 +49,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_lost_after_its_answer_is_a_violation()
+    public void Losing_an_acknowledged_put_is_a_violation()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(Get, new ConfigOutput.NotFound());
@@ -82,7 +82,7 @@ public sealed class ConfigModelTests
     [InlineData(true, 2, true)]
     [InlineData(false, 2, false)]
     [InlineData(true, 1, false)]
-    public void A_transaction_does_the_branch_that_its_compare_decides_in_a_revision_of_its_own(
+    public void A_transaction_must_take_the_branch_that_its_compare_selects_and_create_a_new_revision(
         bool isThen, long revision, bool isLinearizable)
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
@@ -91,7 +91,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void Two_transactions_cannot_both_have_found_the_same_value()
+    public void Two_transactions_that_replace_the_same_expected_value_cannot_both_succeed()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         int first = recorder.Invoke(1, PutOrDelete("a", "b"));
@@ -102,7 +102,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_transaction_that_did_one_branch_has_not_done_the_other()
+    public void Seeing_the_effect_of_the_branch_that_a_transaction_did_not_take_is_a_violation()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(PutOrDelete("b", "c"), new ConfigOutput.Transacted(false, 2, new ConfigOutput.Deleted(2)));
@@ -111,7 +111,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_read_tells_what_became_of_a_transaction_that_nobody_heard_of()
+    public void A_read_reveals_the_outcome_of_a_transaction_without_a_response()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, PutOrDelete("a", "b")));
@@ -121,7 +121,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_branch_that_changes_nothing_may_name_a_revision_of_other_keys()
+    public void A_read_only_branch_can_report_a_revision_created_by_other_keys()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         var look = new ConfigInput.Transact("k", new ConfigExpectation.VersionIs(1), new ConfigAction.Get(), Else: null);
@@ -132,7 +132,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_of_unknown_outcome_counts_its_version_and_a_read_tells_its_revision()
+    public void A_put_with_an_unknown_outcome_uses_a_version_and_a_read_reveals_its_revision()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
@@ -142,7 +142,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_revision_once_told_does_not_change()
+    public void A_revision_cannot_change_once_it_has_been_observed()
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(Get, new ConfigOutput.Found("b", 1, 9));
@@ -161,7 +161,7 @@ public sealed class ConfigModelTests
     [Theory]
     [InlineData(4, 5, true)]
     [InlineData(4, 4, false)]
-    public void A_condition_that_held_tells_a_revision_that_nobody_heard(long told, long next, bool legal)
+    public void A_satisfied_revision_condition_reveals_the_revision_of_a_put_with_an_unknown_outcome(long told, long next, bool legal)
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(PutIf(new ConfigExpectation.RevisionIs(told), "c"), new ConfigOutput.Stored(2, next));
@@ -169,7 +169,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_read_tells_what_became_of_the_one_put_of_its_value()
+    public void A_read_of_a_unique_value_resolves_its_put_and_keeps_the_search_short()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         for (int i = 0; i < 40; i++)
@@ -182,7 +182,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_that_a_read_has_told_of_happened_before_the_read_returned()
+    public void A_put_that_a_read_observed_took_effect_before_the_read_returned()
     {
         recorder.GiveUp(recorder.Invoke(1, Put("a")));
         Run(Get, new ConfigOutput.Found("a", 1, 1));
@@ -192,7 +192,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_value_that_looks_like_the_stand_in_for_unread_ones_is_a_value()
+    public void A_value_equal_to_the_placeholder_for_unread_values_is_treated_as_a_real_value()
     {
         Run(Put("…"), new ConfigOutput.Stored(1, 1));
         Run(Get, new ConfigOutput.Found("…", 1, 1));

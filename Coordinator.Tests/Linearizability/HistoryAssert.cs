@@ -5,8 +5,8 @@ namespace Coordinator.Tests.Linearizability;
 internal static class HistoryAssert
 {
     /// <summary>
-    /// The history is linearizable, and that was decided. If not, it is written to a file, for
-    /// <c>Coordinator.Simulation --check</c>.
+    /// Asserts that the history is proven linearizable. Otherwise, writes it to a file for <c>Coordinator.Simulation
+    /// --check</c> and fails.
     /// </summary>
     public static CheckResult IsLinearizable<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, OperationRecorder<TInput, TOutput> recorder)

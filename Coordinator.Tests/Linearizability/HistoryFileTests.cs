@@ -7,7 +7,7 @@ public sealed class HistoryFileTests
     private const string LockHeader = """{"history":"lock","version":1}""";
 
     [Fact]
-    public void A_history_is_read_as_it_was_written()
+    public void A_history_round_trips_through_the_file_format()
     {
         ConfigModel model = new();
         for (int seed = 0; seed < 200; seed++)
@@ -22,7 +22,7 @@ public sealed class HistoryFileTests
     }
 
     [Fact]
-    public void Every_lock_operation_and_answer_survives_the_file()
+    public void Every_lock_operation_and_result_round_trips_through_the_file_format()
     {
         LockModel model = new();
         LockInput[] inputs =
@@ -55,7 +55,7 @@ public sealed class HistoryFileTests
     }
 
     [Fact]
-    public void A_file_names_its_model_and_can_be_checked_without_knowing_it()
+    public void A_file_names_its_model_so_that_it_can_be_checked_without_specifying_one()
     {
         const string Text = LockHeader + "\n" + """
             {"id":0,"atUs":10,"client":1,"invoke":{"op":"acquire","name":"l","session":1}}
@@ -83,7 +83,7 @@ public sealed class HistoryFileTests
     [InlineData(LockHeader + "\n{\"id\":0,\"atUs\":1,\"end\":\"gave-up\",\"why\":1}", "Line 2")]
     [InlineData(LockHeader + "\n{\"id\":0,\"atUs\":1,\"client\":1,\"invoke\":{\"op\":\"steal\"}}", "Line 2")]
     [InlineData(LockHeader + "\n{\"id\":0,\"atUs\":1,\"client\":1,\"invoke\":{\"op\":\"look\"}}", "Line 2")]
-    public void What_is_no_history_is_refused_with_the_line(string text, string line)
+    public void A_malformed_history_is_rejected_with_the_line_number(string text, string line)
     {
         FormatException refused = Assert.Throws<FormatException>(() => HistoryFile.Check(new StringReader(text)));
         Assert.StartsWith(line, refused.Message, StringComparison.Ordinal);

@@ -13,7 +13,7 @@ public sealed class LinearizabilityCheckerTests
     public void An_empty_history_is_linearizable() => Assert.Equal(Verdict.Linearizable, Check().Verdict);
 
     [Fact]
-    public void A_read_after_a_write_sees_it()
+    public void A_read_that_sees_the_preceding_write_is_linearizable()
     {
         Write(1);
         Read(1);
@@ -21,7 +21,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_read_after_a_write_that_sees_the_value_before_is_a_violation()
+    public void A_read_that_sees_an_overwritten_value_is_a_violation()
     {
         Write(1);
         Write(2);
@@ -34,7 +34,7 @@ public sealed class LinearizabilityCheckerTests
     [InlineData(null, 1, true)]
     [InlineData(1, 1, true)]
     [InlineData(1, null, false)]
-    public void Two_reads_during_a_write_may_see_it_but_not_go_back(int? first, int? second, bool legal)
+    public void Reads_during_a_write_can_see_it_but_cannot_revert_to_the_old_value(int? first, int? second, bool legal)
     {
         int write = recorder.Invoke(1, new RegisterInput.Write(1));
         Read(first);
@@ -44,7 +44,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Of_two_swaps_of_the_same_value_only_one_can_succeed()
+    public void Only_one_of_two_swaps_of_the_same_value_can_succeed()
     {
         Write(1);
         int first = recorder.Invoke(1, new RegisterInput.CompareAndSet(1, 2));
@@ -74,7 +74,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_write_of_unknown_outcome_takes_effect_once_at_most()
+    public void A_write_of_unknown_outcome_takes_effect_at_most_once()
     {
         recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
         Read(7);
@@ -95,7 +95,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_write_of_unknown_outcome_takes_no_effect_before_it_was_invoked()
+    public void A_write_of_unknown_outcome_cannot_take_effect_before_it_was_invoked()
     {
         Read(7);
         recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
@@ -111,7 +111,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_write_that_is_said_to_have_had_no_effect_must_not_be_seen()
+    public void A_write_reported_as_having_no_effect_must_not_be_visible()
     {
         recorder.HadNoEffect(recorder.Invoke(1, new RegisterInput.Write(7)));
         Read(7);
@@ -119,7 +119,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Running_out_of_steps_is_undecided_and_the_budget_is_exact()
+    public void Exceeding_the_step_budget_by_one_step_gives_an_undecided_verdict()
     {
         for (int i = 0; i < 5; i++)
             recorder.Invoke(i, new RegisterInput.Write(i));
@@ -152,7 +152,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_violation_is_reported_with_the_longest_explained_prefix_a_line_an_operation()
+    public void A_violation_report_shows_the_longest_linearizable_prefix_with_one_line_per_operation()
     {
         Write(1);
         Write(2);
@@ -178,7 +178,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Each_key_is_checked_alone_and_the_one_that_fails_is_named()
+    public void Each_key_is_checked_separately_and_the_failing_key_is_reported()
     {
         OperationRecorder<KeyValueInput, KeyValueOutput> keys = new(time);
         keys.Return(keys.Invoke(1, new KeyValueInput.Append("a", "x")), new KeyValueOutput.Done());
@@ -192,7 +192,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Events_that_are_no_history_are_refused()
+    public void Event_sequences_that_do_not_form_a_history_are_rejected()
     {
         HistoryEvent<RegisterInput, RegisterOutput> invoked =
             new HistoryEvent<RegisterInput, RegisterOutput>.Invoked(0, 0, 1, new RegisterInput.Read());

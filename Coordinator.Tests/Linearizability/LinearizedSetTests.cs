@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Linearizability;
 public sealed class LinearizedSetTests
 {
     [Fact]
-    public void Fingerprints_are_equal_exactly_if_the_sets_are()
+    public void Fingerprints_are_equal_if_and_only_if_the_sets_are_equal()
     {
         const int Known = 200;
         const int Unknown = 70;
@@ -19,7 +19,8 @@ public sealed class LinearizedSetTests
             Dictionary<string, LinearizedSet.Fingerprint> fingerprints = [];
             for (int i = 0; i < 3_000; i++)
             {
-                // Mostly at the edge of what is placed, as the search does it, so that whole words fill and empty.
+                // Usually pick an element near the boundary of the set, as the search does, so that whole words fill
+                // and empty.
                 int at = random.Next(20) == 0 ? random.Next(Known + Unknown)
                     : Math.Clamp(model.Count + random.Next(-3, 3), 0, Known + Unknown - 1);
                 Candidate candidate = at < Known ? new(false, at) : new(true, at - Known);
@@ -35,6 +36,6 @@ public sealed class LinearizedSetTests
                     $"seed {seed}");
             }
         }
-        Assert.True(returns > 1_000, $"only {returns} sets came up again");
+        Assert.True(returns > 1_000, $"Only {returns} sets were revisited.");
     }
 }

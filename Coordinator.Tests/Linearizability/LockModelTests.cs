@@ -7,7 +7,7 @@ public sealed class LockModelTests
     private readonly OperationRecorder<LockInput, LockOutput> recorder = new(new ManualTime());
 
     [Fact]
-    public void Holders_that_take_turns_with_rising_tokens_are_linearizable()
+    public void Holders_that_take_turns_with_increasing_tokens_are_linearizable()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Acquire(2), new LockOutput.NotAcquired());
@@ -34,7 +34,7 @@ public sealed class LockModelTests
     [Theory]
     [InlineData(4)]
     [InlineData(3)]
-    public void A_token_that_does_not_rise_is_a_violation(long token)
+    public void A_token_that_does_not_increase_is_a_violation(long token)
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Release(1, 4), new LockOutput.Released());
@@ -43,7 +43,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_refusal_while_the_lock_is_free_is_a_violation()
+    public void NotAcquired_while_the_lock_is_free_is_a_violation()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Release(1, 4), new LockOutput.Released());
@@ -52,7 +52,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_release_with_an_old_token_must_not_release()
+    public void A_successful_release_with_an_old_token_is_a_violation()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Release(1, 4), new LockOutput.Released());
@@ -62,7 +62,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_session_that_may_have_ended_explains_the_next_grant()
+    public void A_session_that_may_have_ended_allows_the_next_grant()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.Invoke(1, new LockInput.EndSession(1));
@@ -72,7 +72,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void The_end_of_another_session_explains_nothing()
+    public void The_end_of_an_unrelated_session_does_not_allow_a_second_grant()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(new LockInput.EndSession(3), new LockOutput.Ended());
@@ -105,7 +105,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_token_not_above_that_of_an_acquire_nobody_heard_of_is_a_violation()
+    public void A_token_not_above_that_of_a_grant_without_a_response_is_a_violation()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.GiveUp(recorder.Invoke(2, Acquire(2)));
@@ -117,7 +117,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_session_that_has_ended_is_granted_nothing()
+    public void A_grant_to_a_session_that_has_ended_is_a_violation()
     {
         int acquire = recorder.Invoke(1, Acquire(1));
         Run(new LockInput.EndSession(1), new LockOutput.Ended());
@@ -128,7 +128,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_grant_and_the_end_of_its_session_may_both_have_happened_unheard()
+    public void An_unobserved_grant_followed_by_an_unobserved_session_end_can_occur_only_once()
     {
         recorder.GiveUp(recorder.Invoke(1, Acquire(1)));
         Run(Acquire(2), new LockOutput.NotAcquired());
@@ -140,7 +140,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_withdrawal_gives_back_what_its_own_request_was_granted()
+    public void A_withdrawal_releases_the_grant_of_its_own_request()
     {
         Run(new LockInput.Acquire("l", 1, Request: 3), new LockOutput.Granted(4));
         Run(new LockInput.Withdraw("l", 1, Request: 3), new LockOutput.Released(4));
@@ -149,7 +149,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_withdrawal_of_another_request_of_the_session_explains_nothing()
+    public void A_withdrawal_of_another_request_of_the_session_does_not_allow_a_second_grant()
     {
         recorder.GiveUp(recorder.Invoke(1, new LockInput.Withdraw("l", 1, Request: 3)));
         Run(new LockInput.Acquire("l", 1, Request: 4), new LockOutput.Granted(4));
@@ -158,7 +158,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_lock_is_not_released_before_it_is_told_to_be_held()
+    public void AlreadyHeld_is_valid_during_a_release_but_not_after_it()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         int release = recorder.Invoke(1, Release(1, 0));
@@ -170,7 +170,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void Who_is_seen_to_hold_was_granted_it_by_the_acquire_that_nobody_heard_of()
+    public void An_observed_holder_resolves_its_acquire_without_a_response_and_keeps_the_search_short()
     {
         int[] unheard = [.. Enumerable.Range(10, 40).Select(session => recorder.Invoke(0, Acquire(session)))];
         Run(Look, new LockOutput.Holder(30, 7));

@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>A clock that stands still until it is told to move, in microseconds.</summary>
+/// <summary>A clock with microsecond resolution that advances only when the test advances it.</summary>
 internal sealed class ManualTime : TimeProvider
 {
     private long nowUs;

@@ -37,7 +37,7 @@ public sealed class OperationRecorderTests
     }
 
     [Fact]
-    public void An_operation_ends_once()
+    public void An_operation_can_be_completed_only_once()
     {
         OperationRecorder<RegisterInput, RegisterOutput> recorder = new(new ManualTime());
         int operation = recorder.Invoke(1, new RegisterInput.Read());

@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>The checker against public histories whose verdicts are known.</summary>
+/// <summary>Tests the checker against Porcupine's public histories, whose verdicts are known.</summary>
 public sealed class PorcupineConformanceTests(ITestOutputHelper output)
 {
     private const string Folder = "porcupine";
@@ -29,7 +29,7 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
     }
 
     [ConformanceFact(Folder)]
-    public void Every_public_history_is_there_and_its_verdict_is_reproduced()
+    public void Every_public_history_is_present_and_its_verdict_is_reproduced()
     {
         List<string[]> verdicts = VerdictLines();
         string[] files = Directory.GetFiles(ConformanceFolder.Of(Folder), "*.*", SearchOption.AllDirectories)

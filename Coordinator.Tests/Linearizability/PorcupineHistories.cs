@@ -9,14 +9,15 @@ using RegisterEvent = Coordinator.Simulation.Linearizability.HistoryEvent<
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// Reads the public histories. Invariant: a line that is not understood is an error, so that no operation is lost.
-/// A process has one operation at a time; a number stands for a new one once its operation's outcome is unknown.
+/// Reads Porcupine's public histories. Invariant: an unrecognized line is an error, so that no operation is dropped. A
+/// process runs one operation at a time. After an operation with an unknown outcome, its number stands for a new
+/// process.
 /// </summary>
 internal static partial class PorcupineHistories
 {
     /// <summary>
-    /// A line "INFO jepsen.util - process, what, operation, value". What failed did not happen; a
-    /// compare-and-set that failed found another value; :info is a time-out with an unknown outcome.
+    /// Reads lines of the form "INFO jepsen.util - process, type, operation, value". A failed operation had no effect,
+    /// a failed compare-and-set found a different value, and :info is a timeout with an unknown outcome.
     /// </summary>
     public static List<RegisterEvent> ReadEtcd(string path)
     {
@@ -53,7 +54,7 @@ internal static partial class PorcupineHistories
         return history;
     }
 
-    /// <summary>A line "{:process 0, :type :invoke, :f :append, :key "0", :value "x"}".</summary>
+    /// <summary>Reads lines of the form <c>{:process 0, :type :invoke, :f :append, :key "0", :value "x"}</c>.</summary>
     public static List<KeyValueEvent> ReadKeyValue(string path)
     {
         List<KeyValueEvent> history = [];

@@ -3,8 +3,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// Small concurrent histories from a seed. Each operation takes effect on a true copy at a random moment while it
-/// runs; then some answers are lost and some falsified, so that both verdicts come up.
+/// Generates small concurrent histories from a seed. Each operation takes effect on a reference implementation at a
+/// random moment while it runs. Some results are then dropped and some are falsified, so that both verdicts occur.
 /// </summary>
 internal static class RandomHistory
 {
@@ -14,8 +14,9 @@ internal static class RandomHistory
     private const int ClientsMax = 4;
     private const int OperationsMax = 9;
 
-    /// <param name="apply">Does one input on the true copy and answers it.</param>
-    /// <param name="falsify">Another answer to the input, that may by chance be right.</param>
+    /// <summary>Generates one history.</summary>
+    /// <param name="apply">Applies an input to the reference implementation and returns its result.</param>
+    /// <param name="falsify">Returns a different result for the input, which may happen to be valid.</param>
     public static IReadOnlyList<HistoryEvent<TInput, TOutput>> Make<TInput, TOutput>(
         Random random, Func<TInput> input, Func<TInput, TOutput> apply,
         Func<TInput, TOutput, TOutput> falsify)

@@ -2,7 +2,7 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>One configuration key as the service would keep it, and random questions to it.</summary>
+/// <summary>A reference implementation of one configuration key, and a generator of random operations on it.</summary>
 internal sealed class TrueConfig(Random random)
 {
     private string? value;
@@ -46,7 +46,7 @@ internal sealed class TrueConfig(Random random)
             ConfigAction.Get => Read(),
             _ => null,
         };
-        // As a repeat is answered.
+        // Sometimes omit the step result, as the response to a retry does.
         return new ConfigOutput.Transacted(holds, groupRevision, random.Next(3) == 0 ? null : told);
     }
 

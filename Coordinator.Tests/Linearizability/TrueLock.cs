@@ -2,7 +2,7 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>One lock as the service would keep it, and random questions to it.</summary>
+/// <summary>A reference implementation of one lock, and a generator of random operations on it.</summary>
 internal sealed class TrueLock(Random random)
 {
     private const int Sessions = 3;
@@ -26,7 +26,8 @@ internal sealed class TrueLock(Random random)
     {
         switch (input)
         {
-            // It answers by name, which is no answer of the model's: to a history it is as if somebody had it.
+            // The real service returns an error code that the model does not have. The history treats it as if the lock
+            // were held by another session.
             case LockInput.Acquire acquire when ended.Contains(acquire.Session):
                 return new LockOutput.NotAcquired();
             case LockInput.Acquire acquire when holder is null:
@@ -55,7 +56,7 @@ internal sealed class TrueLock(Random random)
         }
     }
 
-    /// <summary>One that has ended is replaced, most of the time.</summary>
+    /// <summary>Picks a session. A session that has ended is usually replaced by a new one.</summary>
     private long Session()
     {
         long session = random.Next(1, Sessions + 1);

@@ -14,7 +14,7 @@ public sealed class EnvelopeCodecTests
 
     [Theory]
     [MemberData(nameof(Types))]
-    public void Every_field_of_a_message_arrives_as_it_was_sent(MessageType type)
+    public void Every_field_of_a_message_round_trips(MessageType type)
     {
         Random random = new((int)type);
         for (int i = 0; i < 300; i++)
@@ -27,7 +27,7 @@ public sealed class EnvelopeCodecTests
     }
 
     [Fact]
-    public void The_random_messages_vary_in_every_field_that_travels()
+    public void The_random_messages_vary_in_every_transmitted_field()
     {
         Random random = new(1);
         Dictionary<string, HashSet<string>> values = [];
@@ -37,14 +37,15 @@ public sealed class EnvelopeCodecTests
             foreach ((string path, string value) in EnvelopeSource.Describe(envelope))
                 (values.TryGetValue(path, out HashSet<string>? seen) ? seen : values[path] = []).Add(value);
         }
-        // None at all has one value only, responses are of messages to the own storage, and only its sender asks whether one is provisional.
+        // These paths are constant. A missing snapshot or storage response is always null, only local storage messages
+        // have responses, and only the sender uses IsProvisional.
         Assert.Equal([".Message.Snapshot", ".Message.Responses.Count", ".IsProvisional", ".StorageAnswer"], values.Where(field => field.Value.Count == 1)
             .Select(field => field.Key).Where(path => !path.EndsWith(".IsEmpty", StringComparison.Ordinal)));
     }
 
     [Theory]
     [MemberData(nameof(LocalTypes))]
-    public void What_a_peer_says_to_itself_is_neither_sent_nor_taken(MessageType type)
+    public void Local_message_types_are_neither_encoded_nor_decoded(MessageType type)
     {
         Assert.Throws<ArgumentException>(() => EnvelopeCodec.Encode(EnvelopeSource.Small(0, 1, type)));
         PeerEnvelope wire = Wire();
@@ -54,7 +55,7 @@ public sealed class EnvelopeCodecTests
 
     [Theory]
     [MemberData(nameof(Types))]
-    public void An_envelope_cut_short_anywhere_is_refused(MessageType type)
+    public void An_envelope_truncated_at_any_length_is_rejected(MessageType type)
     {
         byte[] bytes = EnvelopeCodec.Encode(EnvelopeSource.Next(new Random(9), type));
         for (int length = 0; length < bytes.Length; length++)
@@ -66,7 +67,7 @@ public sealed class EnvelopeCodecTests
 
     [Theory]
     [MemberData(nameof(Types))]
-    public void A_damaged_envelope_is_refused_by_name_or_is_another_whole_one(MessageType type)
+    public void A_corrupted_envelope_is_rejected_with_a_reason_or_decodes_as_another_valid_envelope(MessageType type)
     {
         Random random = new((int)type);
         int refused = 0;
@@ -91,7 +92,7 @@ public sealed class EnvelopeCodecTests
     }
 
     [Fact]
-    public void Numbers_that_no_peer_sends_are_refused_by_name()
+    public void Values_that_no_peer_sends_are_rejected_with_the_reason()
     {
         AssertRefused(Changed(wire => wire.Message.Type = 24), "message type 24");
         AssertRefused(Changed(wire => wire.Message.Type = 256 + (int)MessageType.App), "message type");

@@ -6,10 +6,12 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Random envelopes of each kind that peers send each other, and all that is in one, as text.</summary>
+/// <summary>
+/// Generates random envelopes of every type that peers exchange, and describes their contents as text.
+/// </summary>
 internal static class EnvelopeSource
 {
-    /// <summary>What a peer sends to another one.</summary>
+    /// <summary>The message types that one peer sends to another.</summary>
     public static readonly MessageType[] Types = [.. Enum.GetValues<MessageType>().Where(type => !type.IsLocal())];
 
     public static Envelope Next(Random random, MessageType type) => new(
@@ -57,7 +59,10 @@ internal static class EnvelopeSource
         },
     };
 
-    /// <summary>Each property's path and value, found by reflection: what is added later is compared too.</summary>
+    /// <summary>
+    /// Returns the path and value of every property. It uses reflection, so that properties added later are also
+    /// compared.
+    /// </summary>
     public static IEnumerable<(string Path, string Value)> Describe(object? value, string path = "")
     {
         if (value is null or string || value.GetType().IsPrimitive || value is Enum or Guid or Term or PeerId)
@@ -122,7 +127,7 @@ internal static class EnvelopeSource
 
     private static PeerId Peer(Random random) => new(1 + random.NextInt64(long.MaxValue - 2));
 
-    // Small ones, usual ones and the largest.
+    // Mix small, typical and near-maximum values.
     private static long Number(Random random) => random.Next(4) switch
     {
         0 => 0,

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Whoever listens at a silo's address without being one.</summary>
+/// <summary>An impostor that listens at a silo's address.</summary>
 internal sealed class FakeListener : IAsyncDisposable
 {
     private readonly WebApplication _app;

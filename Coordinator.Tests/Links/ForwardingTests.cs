@@ -9,7 +9,7 @@ public sealed class ForwardingTests
     private static readonly ForwardedRequest Request = new() { Group = 3, KeepAlive = new SessionKeepAlive { SessionId = 9 } };
 
     [Fact]
-    public async Task A_request_is_answered_under_its_own_number_small_or_large()
+    public async Task Concurrent_small_and_large_requests_each_get_their_own_response()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");
@@ -32,7 +32,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task A_watch_is_answered_until_its_caller_leaves_and_the_other_silo_is_told()
+    public async Task A_watch_streams_responses_until_its_caller_leaves_and_the_other_silo_is_notified()
     {
         await using LinkedCluster cluster = new("a", "b");
         TaskCompletionSource left = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -60,7 +60,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task A_lost_link_leaves_the_outcome_unknown_and_ends_the_work()
+    public async Task A_lost_link_makes_the_outcome_unknown_and_cancels_the_remote_work()
     {
         await using LinkedCluster cluster = new("a", "b");
         TaskCompletionSource began = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -84,7 +84,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task Without_a_link_nothing_is_done_and_a_fault_of_the_other_silo_is_unknown()
+    public async Task A_missing_link_gives_NoQuorum_and_an_exception_in_the_other_silo_gives_OutcomeUnknown()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");
@@ -102,7 +102,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task An_answer_that_does_not_fit_what_waits_costs_neither_the_others_nor_the_link()
+    public async Task A_response_that_exceeds_the_send_limits_fails_without_affecting_other_requests_or_the_link()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");
@@ -126,7 +126,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task Past_their_limits_requests_and_unread_answers_are_refused()
+    public async Task Open_requests_and_unread_responses_beyond_their_limits_fail_with_Overloaded()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a", options => options with { OpenRequestsMax = 2, OpenWaitsMax = 1, UnreadAnswersMax = 4 });
@@ -144,7 +144,7 @@ public sealed class ForwardingTests
         Task<ForwardedAnswer> first = a.Links.AskAsync("b", Request, leaving.Token);
         Task<ForwardedAnswer> second = a.Links.AskAsync("b", Request, leaving.Token);
         Assert.Equal(ErrorCode.Overloaded, (await a.Links.AskAsync("b", Request, CancellationToken.None)).Failure.Code);
-        // Those that wait are counted by themselves, so that neither keeps the other out.
+        // Waiting requests have a separate limit, so that neither kind blocks the other.
         ForwardedRequest acquire = new() { Command = new Command { AcquireLock = new AcquireLock { WaitUs = -1 } } };
         Task<ForwardedAnswer> waiting = a.Links.AskAsync("b", acquire, leaving.Token);
         Assert.Equal(ErrorCode.Overloaded, (await a.Links.AskAsync("b", acquire, CancellationToken.None)).Failure.Code);

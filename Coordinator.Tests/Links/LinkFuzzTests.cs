@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Links;
 public sealed class LinkFuzzTests
 {
     [Fact]
-    public async Task Strangers_who_say_anything_are_refused_and_the_links_go_on()
+    public async Task Random_handshake_input_is_rejected_and_existing_links_keep_working()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -25,7 +25,7 @@ public sealed class LinkFuzzTests
             await stranger.SendBytesAsync(
                 Garbage(random, hello), isText ? WebSocketMessageType.Text : WebSocketMessageType.Binary);
             (LinkFrame? answer, _) = await stranger.ReceiveAsync();
-            // A change in the stranger's own challenge is none that matters; text that is none ends the WebSocket itself.
+            // A change within the caller's own challenge is harmless. Invalid text closes the WebSocket itself.
             Assert.True(answer?.Verdict is { Refusal: not LinkRefusal.Accepted } || answer?.Challenge is not null
                 || (isText && answer is null), $"{i}: {answer}");
         }
@@ -36,10 +36,10 @@ public sealed class LinkFuzzTests
     }
 
     [Fact]
-    public async Task Bytes_that_were_changed_on_their_way_never_become_a_message()
+    public async Task Bytes_corrupted_in_transit_never_become_a_message()
     {
         await using LinkedCluster cluster = new("a", "b");
-        // A message whose length was changed never ends.
+        // A message with a corrupted length never completes, so use a short timeout.
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
         Random random = new(2);
         int changed = 0;

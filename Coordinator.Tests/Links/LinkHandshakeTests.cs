@@ -13,7 +13,7 @@ public sealed class LinkHandshakeTests
     private const string Secret = "a secret of the tests' own";
 
     [Fact]
-    public async Task A_silo_with_another_secret_is_refused_by_name_and_others_are_unharmed()
+    public async Task A_silo_with_the_wrong_secret_is_rejected_with_WrongSecret_and_other_links_are_unaffected()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo a = await cluster.StartAsync("a"), c = await cluster.StartAsync("c");
@@ -22,13 +22,13 @@ public sealed class LinkHandshakeTests
         await LinkedCluster.UntilAsync(() => a.Logged("names itself silo b, for WrongSecret")
             && b.Logged("names itself silo a, for WrongSecret") && b.Logged("Silo c refused this one for WrongSecret"));
         Assert.False(b.IsUp("a") || b.IsUp("c"));
-        // Nobody can prove that he is the one who refuses, so no process is told to stop.
+        // The rejection cannot be authenticated, so it must not make any process stop.
         Assert.Empty(b.Refused);
         Assert.Single(a.Log, line => line.Contains("names itself silo b", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task Another_cluster_is_refused_by_its_name_and_by_its_id()
+    public async Task A_silo_with_a_different_cluster_name_or_cluster_id_is_rejected()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo a = await cluster.StartAsync("a"), b = await cluster.StartAsync("b", options => options with { ClusterName = "other" });
@@ -47,7 +47,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task Each_wrong_word_of_a_hello_is_refused_by_name()
+    public async Task Each_invalid_hello_field_is_rejected_with_its_specific_reason()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo b = await cluster.StartAsync("b");
@@ -73,7 +73,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task The_right_proof_is_accepted_and_the_listener_proves_itself_too()
+    public async Task A_valid_proof_is_accepted_and_the_listener_also_authenticates_itself()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo b = await cluster.StartAsync("b");
@@ -92,7 +92,7 @@ public sealed class LinkHandshakeTests
     [InlineData(Secret, Secret + "\r", "a has the secret of silo b with a carriage return after it", "b has it with nothing around it")]
     [InlineData(Secret + "\n", "\"" + Secret + "\"", "with double quotes around it", "b has it with a line end after it")]
     [InlineData("two\r\nlines of a secret", "two\nlines of a secret", "with other line ends within it", "nothing around it")]
-    public async Task Secrets_that_look_the_same_are_told_apart(string own, string callers, params string[] told)
+    public async Task Secrets_that_differ_only_in_quotes_or_line_endings_are_rejected_with_an_explanation(string own, string callers, params string[] told)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo b = await cluster.StartAsync("b", options => options with { Secret = Encoding.UTF8.GetBytes(own) });
@@ -104,7 +104,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task Secrets_that_are_no_text_are_compared_by_their_bytes_where_both_sides_can()
+    public async Task Binary_secrets_are_compared_byte_by_byte_if_both_silos_support_it()
     {
         string file = Path.GetTempFileName();
         byte[][] contents = [.. new byte[] { 0x80, 0x81 }.Select(first => Enumerable.Repeat((byte)0xFE, 20).Append(first).ToArray())];
@@ -129,7 +129,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_secret_is_replaced_silo_by_silo_and_nobody_is_cut_off()
+    public async Task The_secret_can_be_rotated_one_silo_at_a_time_without_isolating_any_silo()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         Dictionary<string, LinkedSilo> silos = [];
@@ -152,7 +152,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task Silos_that_have_taken_another_secret_while_they_run_know_one_that_begins_with_it()
+    public async Task Silos_that_reloaded_a_new_secret_accept_a_silo_that_starts_with_it()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         byte[] next = Encoding.UTF8.GetBytes("another secret of the tests");
@@ -161,7 +161,7 @@ public sealed class LinkHandshakeTests
             silo.Links.RenewSecrets(links => links with { AcceptedSecret = next });
         foreach (LinkedSilo silo in silos)
             silo.Links.RenewSecrets(links => links with { Secret = next, AcceptedSecret = links.Secret });
-        // What is open stays.
+        // Existing links stay open.
         Assert.All(silos, silo => Assert.DoesNotContain(silo.Events, told => told.StartsWith("lost", StringComparison.Ordinal)));
 
         for (int restarted = 0; restarted < silos.Length; restarted++)
@@ -173,7 +173,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task All_that_a_silo_has_said_is_of_no_use_when_it_is_said_again()
+    public async Task A_replayed_handshake_is_rejected_and_does_not_contain_the_secret()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -189,7 +189,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_listener_that_hands_back_what_it_is_told_is_not_believed()
+    public async Task A_listener_that_reflects_the_dialer_proof_is_not_trusted()
     {
         await using LinkedCluster cluster = new("a", "b");
         int reflected = 0;
@@ -219,9 +219,9 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_silo_cannot_be_used_against_itself()
+    public async Task A_hello_reflected_to_its_own_silo_is_rejected()
     {
-        // The caller passes what the silo's own dialer says back to the silo's own listener.
+        // The impostor forwards the hello of the silo's dialer to the same silo's listener.
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo? a = null;
         int tried = 0;
@@ -240,7 +240,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_stranger_cannot_make_a_silo_believe_that_its_id_is_taken()
+    public async Task An_unauthenticated_SiloIdTaken_verdict_is_ignored()
     {
         await using LinkedCluster cluster = new("a", "b");
         await using FakeListener stranger = await FakeListener.StartAsync(async socket =>
@@ -258,7 +258,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task The_listener_knows_one_path_and_only_WebSockets_without_an_origin()
+    public async Task The_listener_accepts_only_WebSockets_on_the_link_path_without_an_Origin_header()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo b = await cluster.StartAsync("b");
@@ -272,7 +272,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public void Options_that_cannot_be_are_refused()
+    public void Invalid_link_options_are_rejected()
     {
         LinkOptions options = new LinkedCluster("a", "b").Options("a");
         options.Check();

@@ -26,7 +26,7 @@ public sealed class LinkLanesTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void All_arrives_whole_and_each_kind_in_order(int seed)
+    public void All_frames_arrive_intact_and_in_order_within_each_lane(int seed)
     {
         Random random = new(seed);
         List<string> sent = [], received = [];
@@ -51,7 +51,7 @@ public sealed class LinkLanesTests
     }
 
     [Fact]
-    public void A_heartbeat_leaves_with_the_next_message_whatever_else_is_under_way()
+    public void A_heartbeat_is_sent_in_the_next_message_regardless_of_other_pending_data()
     {
         _lanes.Add(EnvelopeSource.Snapshot(1, new byte[8 << 20]));
         for (int i = 0; i < 20; i++)
@@ -76,13 +76,13 @@ public sealed class LinkLanesTests
         int messages = 0;
         for (; received.Count < 3; messages++)
             Receive(received);
-        // Three times 1 MiB, alone: 17 messages each.
+        // Each of the three 1 MiB transfers would take 17 messages on its own.
         Assert.InRange(messages, 45, 55);
         Assert.InRange(_snapshots.Count, 1, 1);
     }
 
     [Fact]
-    public void Many_small_messages_share_few_messages_of_the_wire()
+    public void Many_small_frames_are_batched_into_few_wire_messages()
     {
         for (int i = 0; i < 5000; i++)
             Add(EnvelopeSource.Small(i % 16, i));
@@ -96,7 +96,7 @@ public sealed class LinkLanesTests
     }
 
     [Fact]
-    public void A_snapshot_that_is_on_its_way_is_not_sent_again_unless_in_a_later_term()
+    public void A_snapshot_in_transit_is_not_resent_unless_the_term_is_later()
     {
         Envelope first = EnvelopeSource.Snapshot(1, new byte[1 << 20]);
         Envelope again = EnvelopeSource.Snapshot(1, new byte[1 << 20]);
@@ -115,7 +115,7 @@ public sealed class LinkLanesTests
     }
 
     [Fact]
-    public void A_snapshot_over_the_limit_or_with_chunks_that_do_not_fit_is_refused()
+    public void An_oversized_or_malformed_snapshot_or_a_mismatched_chunk_is_rejected()
     {
         PeerEnvelope header = EnvelopeCodec.ToWire(EnvelopeSource.Snapshot(1, [1]), withSnapshotData: false);
         AssertRefused(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");

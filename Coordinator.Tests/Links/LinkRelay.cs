@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Coordinator.Tests.Links;
 
 /// <summary>
-/// The network between a silo that dials and another one's listener: it can go silent, in one direction or both, be cut,
-/// change bytes, and keeps what the dialer said.
+/// Simulates the network between a dialing silo and another silo's listener. It can stall in one or both directions,
+/// close connections, corrupt bytes and record what the dialer sent.
 /// </summary>
 internal sealed class LinkRelay : IAsyncDisposable
 {
@@ -30,16 +30,16 @@ internal sealed class LinkRelay : IAsyncDisposable
 
     public Uri Address => new($"ws://127.0.0.1:{((IPEndPoint)_listener.LocalEndPoint!).Port}");
 
-    /// <summary>Null: nobody listens there.</summary>
+    /// <summary>The address to forward to, or <see langword="null"/> to simulate that nothing is listening.</summary>
     public IPEndPoint? Target { get; set; }
 
-    /// <summary>How many connections have reached the listener.</summary>
+    /// <summary>The number of connections that have reached the listener.</summary>
     public int Calls => Volatile.Read(ref _calls);
 
-    /// <summary>Given what the dialer sends next, of one connection, may change it.</summary>
+    /// <summary>A hook that receives each chunk that a dialer sends and can modify it.</summary>
     public Action<byte[], int>? Tamper { get; set; }
 
-    /// <summary>All that dialers have said, in all connections.</summary>
+    /// <summary>All bytes that dialers have sent, across all connections.</summary>
     public byte[] Said
     {
         get
@@ -49,7 +49,7 @@ internal sealed class LinkRelay : IAsyncDisposable
         }
     }
 
-    /// <summary>Nothing passes any more, and nobody is told: as if a cable had been pulled.</summary>
+    /// <summary>Stops forwarding without notifying either side, as if a cable had been unplugged.</summary>
     public void GoSilent(bool fromDialer = true, bool fromListener = true)
     {
         if (fromDialer && _dialerSilence.Task.IsCompleted)
@@ -64,7 +64,7 @@ internal sealed class LinkRelay : IAsyncDisposable
         _listenerSilence.TrySetResult();
     }
 
-    /// <summary>Closes the connections that are open now.</summary>
+    /// <summary>Closes the connections that are currently open.</summary>
     public void Cut()
     {
         foreach ((Socket dialer, Socket listener) in _open)
@@ -106,7 +106,7 @@ internal sealed class LinkRelay : IAsyncDisposable
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     await listener.ConnectAsync(target);
                     _open[dialer] = listener;
-                    // Whoever has turned the relay meanwhile has not found this connection to cut.
+                    // If the target changed in the meantime, the accompanying Cut may have missed this connection.
                     if (!target.Equals(Target))
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     Interlocked.Increment(ref _calls);
@@ -145,9 +145,9 @@ internal sealed class LinkRelay : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // One side is gone.
+            // One side has disconnected.
         }
-        // That one has gone is news too, which doesn't pass a silent network.
+        // A disconnect must not pass through a stalled network either.
         await (isDialer ? _dialerSilence : _listenerSilence).Task;
         from.Dispose();
         to.Dispose();

@@ -4,7 +4,7 @@ using Coordinator.Silo.Links;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>The configuration of a few silos on loopback, with a relay in between for each direction of dialing.</summary>
+/// <summary>Configures a few silos on loopback, with a relay for each dialing direction.</summary>
 internal sealed class LinkedCluster : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -33,13 +33,13 @@ internal sealed class LinkedCluster : IAsyncDisposable
         Listen = new IPEndPoint(IPAddress.Loopback, 0),
         Peers = [.. _ids.Where(other => other != id).Select(other => new LinkPeer(other, Relay(id, other).Address))],
         PingInterval = TimeSpan.FromMilliseconds(200),
-        // No test machine stands still for so long: what a test wants to be taken for dead has less.
+        // No test machine stalls for this long. Tests that need a link to time out use a shorter value.
         DeadAfter = TimeSpan.FromMinutes(1),
         AliveWait = TimeSpan.FromMinutes(1),
         BackoffMax = TimeSpan.FromMilliseconds(200),
     };
 
-    /// <summary>Starts a silo, at the address that the others have for it from now on.</summary>
+    /// <summary>Starts a silo and points the relays of the other silos at it.</summary>
     public async Task<LinkedSilo> StartAsync(
         string id, Func<LinkOptions, LinkOptions>? configure = null, Func<LinkHandlers, LinkHandlers>? handlers = null,
         TimeProvider? time = null)
@@ -50,7 +50,7 @@ internal sealed class LinkedCluster : IAsyncDisposable
         return silo;
     }
 
-    /// <summary>Starts a silo at an address that nobody has.</summary>
+    /// <summary>Starts a silo at an address that no other silo knows.</summary>
     public async Task<LinkedSilo> StartAsideAsync(
         string id, Func<LinkOptions, LinkOptions>? configure = null, Func<LinkHandlers, LinkHandlers>? handlers = null,
         TimeProvider? time = null)
@@ -61,7 +61,7 @@ internal sealed class LinkedCluster : IAsyncDisposable
         return silo;
     }
 
-    /// <summary>Starts all silos, and waits until they are linked.</summary>
+    /// <summary>Starts all silos and waits until they are linked.</summary>
     public async Task<LinkedSilo[]> StartAllAsync(Func<LinkOptions, LinkOptions>? configure = null)
     {
         List<LinkedSilo> silos = [];
@@ -74,14 +74,15 @@ internal sealed class LinkedCluster : IAsyncDisposable
     public static Task UntilLinkedAsync(params LinkedSilo[] silos) => UntilAsync(() => silos.All(silo =>
         silos.Where(other => other != silo).All(other => silo.IsUp(other.Id))));
 
-    /// <param name="what">Asked for when it has not come to it.</param>
+    /// <summary>Waits until a condition holds.</summary>
+    /// <param name="what">Describes the condition. It is called only after a timeout.</param>
     public static async Task UntilAsync(Func<bool> holds, Func<string>? what = null)
     {
         long since = Environment.TickCount64;
         while (!holds())
         {
             if (Environment.TickCount64 - since > Patience.TotalMilliseconds)
-                Assert.Fail($"It did not come to be: {what?.Invoke()}");
+                Assert.Fail($"Timed out waiting for this condition: {what?.Invoke()}");
             await Task.Delay(5);
         }
     }

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>One silo's links, and all that they told.</summary>
+/// <summary>The links of one silo, together with all events that they reported.</summary>
 internal sealed class LinkedSilo : IAsyncDisposable
 {
     private LinkedSilo(LinkOptions options, Func<LinkHandlers, LinkHandlers> handlers, TimeProvider time)
@@ -63,7 +63,9 @@ internal sealed class LinkedSilo : IAsyncDisposable
 
     public bool Logged(string text) => Log.Any(line => line.Contains(text, StringComparison.Ordinal));
 
-    /// <summary>Until the log has it: a handler may hear of something before that.</summary>
+    /// <summary>
+    /// Waits until the log contains the text. A handler can be called before the corresponding entry is logged.
+    /// </summary>
     public Task LoggedAsync(string text) => LinkedCluster.UntilAsync(() => Logged(text), () => $"\"{text}\" in {string.Join('\n', Log)}");
 
     public async ValueTask DisposeAsync()

@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>What a caller who knows the secret may and may not say on an open link.</summary>
+/// <summary>Tests what an authenticated caller is allowed to send on an open link.</summary>
 public sealed class OpenLinkTests : IAsyncLifetime
 {
     private LinkedCluster _cluster = null!;
@@ -28,7 +28,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Nonsense))]
-    public async Task Nonsense_ends_the_link_by_name_and_no_other(string because, LinkFrame[] frames)
+    public async Task An_invalid_frame_closes_only_its_own_link_and_the_reason_is_logged(string because, LinkFrame[] frames)
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         await a.SendSealedAsync(await OpenAsync(a), frames);
@@ -40,7 +40,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_message_is_good_once()
+    public async Task A_replayed_message_closes_the_link()
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         LinkHmac seal = await OpenAsync(a);
@@ -57,7 +57,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_the_other_side_said_cannot_be_handed_back_to_it()
+    public async Task A_message_reflected_to_its_sender_closes_the_link()
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         await OpenAsync(a);

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>A caller at a link listener that may say anything.</summary>
+/// <summary>A client of a link listener that can send arbitrary data.</summary>
 internal sealed class RawLink : IDisposable
 {
     private readonly ClientWebSocket _socket = new();
@@ -38,7 +38,10 @@ internal sealed class RawLink : IDisposable
     public async Task SendBytesAsync(byte[] message, WebSocketMessageType type = WebSocketMessageType.Binary) =>
         await _socket.SendAsync(message.AsMemory(), type, endOfMessage: true, CancellationToken.None);
 
-    /// <returns>The next frame, and the bytes of its message; no frame at the connection's end.</returns>
+    /// <summary>Receives one handshake message.</summary>
+    /// <returns>
+    /// The frame and the bytes of its message. The frame is <see langword="null"/> if the connection has ended.
+    /// </returns>
     public async Task<(LinkFrame? Frame, byte[] Message)> ReceiveAsync()
     {
         using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
@@ -53,7 +56,10 @@ internal sealed class RawLink : IDisposable
         }
     }
 
-    /// <summary>The listener refuses for this reason, says so, and closes.</summary>
+    /// <summary>
+    /// Asserts that the listener rejects the handshake with the given reason and a message, and then closes the
+    /// connection.
+    /// </summary>
     public async Task AssertRefusedAsync(LinkRefusal refusal)
     {
         LinkVerdict? verdict = (await ReceiveAsync()).Frame?.Verdict;
@@ -64,7 +70,7 @@ internal sealed class RawLink : IDisposable
         Assert.Null((await ReceiveAsync()).Frame);
     }
 
-    /// <summary>A whole handshake with a secret, and whatever was answered to its proof.</summary>
+    /// <summary>Performs a complete handshake with the given secret, and returns the listener's verdict.</summary>
     public async Task<(LinkVerdict? Verdict, LinkProofs Proofs)> ShakeHandsAsync(LinkHello hello, string secret)
     {
         byte[] helloMessage = await SendAsync(new LinkFrame { Hello = hello });
@@ -75,7 +81,7 @@ internal sealed class RawLink : IDisposable
         return ((await ReceiveAsync()).Frame?.Verdict, proofs);
     }
 
-    /// <summary>A message with the seal that belongs to it.</summary>
+    /// <summary>Sends the frames in one message with a valid HMAC.</summary>
     public Task SendSealedAsync(LinkHmac seal, params LinkFrame[] frames)
     {
         byte[] message = new byte[LinkLimits.MessageFramesBytesMax + LinkHmac.Bytes];
@@ -86,7 +92,8 @@ internal sealed class RawLink : IDisposable
         return SendBytesAsync(message[..(count + LinkHmac.Bytes)]);
     }
 
-    /// <returns>The bytes of the next message, or none at the connection's end.</returns>
+    /// <summary>Receives one raw message.</summary>
+    /// <returns>The bytes of the message, or an empty array if the connection has ended.</returns>
     public async Task<byte[]> ReceiveBytesAsync()
     {
         using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Links over TLS, and beside them those of silos that are yet to move to it.</summary>
+/// <summary>Tests links over TLS, including links with silos that have not switched to TLS yet.</summary>
 public sealed class SecuredLinksTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("links-").FullName;
@@ -15,11 +15,11 @@ public sealed class SecuredLinksTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Silos_are_linked_with_TLS_and_without_as_long_as_both_are_accepted()
+    public async Task TLS_and_plaintext_silos_link_while_both_are_accepted()
     {
         ServerCertificate certificate = await MakeAsync();
         await using LinkedCluster cluster = new("a", "b", "c");
-        // a and b call over TLS, c does not yet.
+        // Silos a and b dial over TLS. Silo c does not yet.
         LinkedSilo a = await cluster.StartAsync("a", options => Secured(options, certificate, calls: true, acceptsPlaintext: true));
         LinkedSilo b = await cluster.StartAsync("b", options => Secured(options, certificate, calls: true, acceptsPlaintext: true));
         LinkedSilo c = await cluster.StartAsync("c", options => Secured(options, certificate, calls: false, acceptsPlaintext: true));
@@ -34,7 +34,7 @@ public sealed class SecuredLinksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_caller_without_TLS_or_without_trust_is_not_linked()
+    public async Task A_dialer_that_uses_plaintext_or_does_not_trust_the_certificate_is_not_linked()
     {
         ServerCertificate certificate = await MakeAsync();
         await using LinkedCluster cluster = new("a", "b");
@@ -49,7 +49,7 @@ public sealed class SecuredLinksTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n")]
-    public async Task Silos_whose_authority_cannot_be_read_are_linked_when_its_file_is_mended(string broken)
+    public async Task Silos_with_an_unreadable_authority_file_link_once_the_file_is_fixed(string broken)
     {
         ServerCertificate certificate = await MakeAsync();
         string authority = File.ReadAllText(Authority);

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Links;
 public sealed class SiloFactsUpdatesTests
 {
     [Fact]
-    public void A_thousand_groups_go_in_small_pieces_of_which_the_last_alone_says_that_all_run()
+    public void Facts_of_a_thousand_groups_are_split_into_small_pieces_and_only_the_last_sets_AllRun()
     {
         SiloFacts facts = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
         IReadOnlyList<SiloFacts> pieces = new SiloFactsUpdates().Next(facts);
@@ -18,7 +18,7 @@ public sealed class SiloFactsUpdatesTests
     }
 
     [Fact]
-    public void Then_only_what_has_changed_is_told()
+    public void Later_updates_contain_only_the_changes()
     {
         var link = new SiloFactsUpdates();
         SiloFacts first = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
@@ -31,7 +31,7 @@ public sealed class SiloFactsUpdatesTests
     }
 
     [Fact]
-    public void A_group_without_a_peer_any_longer_is_named()
+    public void A_group_that_no_longer_has_a_peer_is_listed_as_emptied()
     {
         var link = new SiloFactsUpdates();
         link.Next(Facts([Fact(0, 1), Fact(1, 1), Fact(2, 1)]));
@@ -41,7 +41,7 @@ public sealed class SiloFactsUpdatesTests
     }
 
     [Fact]
-    public void Whoever_hears_all_pieces_knows_what_was_told_last()
+    public void Applying_all_pieces_reproduces_the_latest_facts()
     {
         var random = new Random(7);
         var link = new SiloFactsUpdates();
@@ -55,7 +55,7 @@ public sealed class SiloFactsUpdatesTests
         }
     }
 
-    /// <summary>As a silo takes them in.</summary>
+    /// <summary>Applies the pieces as a receiving silo does.</summary>
     private static GroupFact[] Heard(IEnumerable<SiloFacts> pieces)
     {
         var known = new SortedDictionary<int, GroupFact>();

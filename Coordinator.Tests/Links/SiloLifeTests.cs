@@ -3,13 +3,13 @@ using Coordinator.Silo.Links;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Rule 27: one live process holds a silo's id.</summary>
+/// <summary>Tests rule 27: only one live process has a given silo id.</summary>
 public sealed class SiloLifeTests
 {
     [Theory]
     [InlineData("a", "b")]
     [InlineData("b", "a")]
-    public async Task A_second_process_with_a_silos_id_is_refused_by_name_while_the_first_one_lives(string id, string other)
+    public async Task A_second_process_with_the_same_silo_id_is_rejected_while_the_first_is_alive(string id, string other)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -27,7 +27,7 @@ public sealed class SiloLifeTests
     [Theory]
     [InlineData("a", "b")]
     [InlineData("b", "a")]
-    public async Task A_silo_that_was_started_anew_takes_the_place_of_its_dead_predecessor(string id, string other)
+    public async Task A_restarted_silo_replaces_its_dead_predecessor(string id, string other)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with
@@ -36,7 +36,7 @@ public sealed class SiloLifeTests
             AliveWait = TimeSpan.FromMilliseconds(300),
         });
         LinkedSilo witness = silos.Single(silo => silo.Id == other);
-        // The dead one's connection stays open: its machine has lost its power, and closes nothing.
+        // The connection of the dead silo stays open, as if its machine had lost power.
         cluster.Relay("a", "b").GoSilent();
         cluster.Relay("a", "b").Target = null;
 
@@ -55,7 +55,7 @@ public sealed class SiloLifeTests
     }
 
     [Fact]
-    public async Task A_silo_that_stopped_gives_its_id_to_the_next()
+    public async Task The_id_of_a_stopped_silo_can_be_reused()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -66,7 +66,7 @@ public sealed class SiloLifeTests
     }
 
     [Fact]
-    public async Task A_silo_that_comes_back_is_linked_at_once_whatever_the_pause_of_whoever_opens_the_link()
+    public async Task A_returning_silo_is_linked_immediately_regardless_of_the_dialer_backoff()
     {
         await using LinkedCluster cluster = new("a", "b");
         TimeSpan never = TimeSpan.FromHours(1);
@@ -77,14 +77,14 @@ public sealed class SiloLifeTests
     }
 
     [Fact]
-    public async Task Silos_that_start_together_have_one_link_for_each_pair()
+    public async Task Silos_that_start_together_open_one_link_per_pair()
     {
         for (int round = 0; round < 10; round++)
         {
             await using LinkedCluster cluster = new("a", "b", "c");
             LinkedSilo[] silos = await Task.WhenAll(cluster.StartAsync("a"), cluster.StartAsync("b"), cluster.StartAsync("c"));
             await LinkedCluster.UntilLinkedAsync(silos);
-            // Told a moment after the link is up.
+            // The event is raised shortly after the link is up.
             await LinkedCluster.UntilAsync(() => silos.All(silo => silo.Events.Count >= 2));
             Assert.All(silos, silo => Assert.Equal(2, silo.Events.Count));
             Assert.All(silos, silo => Assert.Empty(silo.Refused));

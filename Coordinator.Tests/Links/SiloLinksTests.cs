@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Links;
 public sealed class SiloLinksTests
 {
     [Fact]
-    public async Task Messages_arrive_in_order_at_each_silo_and_appends_among_themselves()
+    public async Task Small_messages_and_appends_arrive_in_order_at_each_silo()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -25,7 +25,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task One_of_two_silos_notices_that_their_clocks_differ()
+    public async Task A_silo_detects_the_clock_offset_of_a_linked_silo()
     {
         await using LinkedCluster cluster = new("a", "b");
         Client.ManualTime ahead = new();
@@ -37,12 +37,12 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task Messages_that_wait_share_few_messages_of_the_wire()
+    public async Task Queued_messages_are_batched_into_few_wire_messages()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         long before = silos[0].Links.StatusOf("b").MessagesSent;
-        // Behind a snapshot that nobody reads they do wait.
+        // The messages queue up behind a snapshot that is not being read.
         cluster.Relay("a", "b").GoSilent();
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         for (int i = 1; i <= 10_000; i++)
@@ -53,7 +53,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_snapshot_arrives_whole_and_heartbeats_go_on_beside_it()
+    public async Task A_snapshot_arrives_intact_and_heartbeats_continue_during_its_transfer()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -67,7 +67,7 @@ public sealed class SiloLinksTests
                 (arrived, beatsBefore) = (envelope, beats);
             else
                 silos[1].Links.Send("a", EnvelopeSource.Small(1, ++beats, MessageType.HeartbeatResp));
-            // However slow the way back is: nothing more of the snapshot is read before the next beat is sent.
+            // However slow the return path is, read no more of the snapshot until the next heartbeat has been sent.
             if (arrived is null && beats < 3)
                 SpinWait.SpinUntil(() => Volatile.Read(ref answered) >= beats, TimeSpan.FromMinutes(1));
         };
@@ -82,13 +82,13 @@ public sealed class SiloLinksTests
 
         await LinkedCluster.UntilAsync(() => Volatile.Read(ref arrived) is not null);
         Assert.Equal(data, arrived!.Message.Snapshot!.Data.ToArray());
-        // Each beat was sent when the one before it had come back: none of them waited for the snapshot.
+        // Each heartbeat was sent after the response to the previous one, so none of them waited for the snapshot.
         Assert.InRange(beatsBefore, 3, int.MaxValue);
         Assert.Empty(silos[0].SnapshotsFailed);
     }
 
     [Fact]
-    public async Task A_full_queue_drops_and_reports_and_never_makes_a_peer_wait()
+    public async Task A_full_queue_drops_and_reports_messages_and_never_blocks_a_peer()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with
@@ -109,7 +109,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task The_limit_on_messages_holds_too()
+    public async Task The_limit_on_the_number_of_queued_messages_is_enforced()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { OutgoingMessagesMax = 100 });
@@ -120,11 +120,14 @@ public sealed class SiloLinksTests
         Assert.NotEmpty(silos[0].Unreachable);
     }
 
-    /// <param name="other">Listed and not running, or not in the configuration, as a member's silo whose machine is gone.</param>
+    /// <param name="other">
+    /// A silo that is configured but not running, or one that is not configured, such as the silo of a member whose
+    /// machine is gone.
+    /// </param>
     [Theory]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Without_a_link_a_message_is_dropped_and_reported_and_a_snapshot_has_failed(string other)
+    public async Task Without_a_link_messages_are_dropped_and_reported_and_a_snapshot_fails(string other)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo silo = await cluster.StartAsync("a");
@@ -138,7 +141,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_snapshot_that_is_too_large_has_failed_and_the_log_says_why()
+    public async Task An_oversized_snapshot_fails_and_the_reason_is_logged()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a", options => options with { SnapshotBytesMax = 1000 });
@@ -154,7 +157,7 @@ public sealed class SiloLinksTests
     [Theory]
     [InlineData("a", "b")]
     [InlineData("b", "a")]
-    public async Task A_snapshot_under_way_fails_when_the_link_is_lost(string from, string to)
+    public async Task A_snapshot_in_transit_fails_when_the_link_is_lost(string from, string to)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -173,7 +176,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_cut_link_is_noticed_on_both_sides_and_opened_again()
+    public async Task A_broken_link_is_detected_on_both_sides_and_reopened()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -186,7 +189,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_silent_connection_is_taken_for_dead_on_both_sides_and_others_are_not()
+    public async Task A_silent_connection_is_declared_dead_on_both_sides_and_other_links_keep_working()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
@@ -195,7 +198,7 @@ public sealed class SiloLinksTests
         await Task.WhenAll(silos[..2].Select(silo => silo.LoggedAsync("Nothing was heard")));
         await LinkedCluster.UntilAsync(() =>
         {
-            // Again: on a busy machine its links may have been silent for as long.
+            // Send repeatedly, because on a busy machine the links of silo c may also have timed out.
             silos[2].Links.Send("a", EnvelopeSource.Small(1, 1));
             silos[2].Links.Send("b", EnvelopeSource.Small(1, 1));
             return !silos[0].Received.IsEmpty && !silos[1].Received.IsEmpty;
@@ -206,7 +209,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_silo_that_stops_is_lost_at_once_and_what_waited_has_arrived()
+    public async Task A_stopping_silo_delivers_its_queued_messages_and_its_link_is_lost_immediately()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromMinutes(5) });
@@ -218,7 +221,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task Facts_are_told_when_they_change_and_first_of_all_on_a_new_link()
+    public async Task Facts_are_sent_first_on_a_new_link_and_whenever_they_change()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");
@@ -232,7 +235,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_message_that_cannot_be_read_is_dropped_alone()
+    public async Task An_undecodable_message_is_dropped_without_affecting_the_link()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();

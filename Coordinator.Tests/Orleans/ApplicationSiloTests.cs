@@ -16,8 +16,10 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What a silo of an application gets with Coordinator, besides its services.</summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "The log holds nothing but lines.")]
+/// <summary>
+/// Tests the effects of hosting Coordinator in an application's silo, apart from the services that it adds.
+/// </summary>
+[SuppressMessage("Reliability", "CA1001", Justification = "The log holds only strings and needs no disposal.")]
 public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(server)
 {
     private readonly NotedLog _log = new();
@@ -28,7 +30,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     private TestSilo Silo => Running[0];
 
     [Fact]
-    public async Task No_balancing_of_the_applications_moves_a_grain_of_Coordinators()
+    public async Task Coordinator_grains_and_fenced_grains_are_marked_as_immovable()
     {
         await Silo.Groups.Founded.WaitAsync(Patience);
         GrainProperties[] grains = [.. Silo.Get<IClusterManifestProvider>().LocalGrainManifest.Grains
@@ -40,7 +42,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    public async Task However_much_its_grains_are_looked_for_it_takes_no_more_connections_than_the_page_says()
+    public async Task Many_concurrent_directory_lookups_stay_within_the_documented_connection_count()
     {
         await ReadyAsync();
         PeerDirectory whereabouts = Silo.Get<PeerDirectory>();
@@ -48,22 +50,22 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var count = new NpgsqlCommand(
             "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()", connection);
-        // The pools keep what they have opened for minutes.
+        // The pools keep their connections open for minutes, so this count is the peak.
         Assert.InRange((long)(await count.ExecuteScalarAsync())!, 1, 16);
     }
 
     [Fact]
-    public async Task The_other_silos_know_which_key_it_encrypts_secret_values_with()
+    public async Task Other_silos_learn_which_key_a_silo_uses_to_encrypt_secrets()
     {
         _secretKeys = [new byte[32]];
         await StartAsync(Options());
-        await UntilAsync(() => Task.FromResult(Silo.Groups.Gateways[0].SecretKeys().Count > 0), "the first silo has heard of it");
+        await UntilAsync(() => Task.FromResult(Silo.Groups.Gateways[0].SecretKeys().Count > 0), "the first silo has learned the key");
         Assert.Equal(SecretKey.IdOfFirst(_secretKeys), Assert.Single(Silo.Groups.Gateways[0].SecretKeys()).Key);
         Assert.Empty(Running[1].Groups.Gateways[0].SecretKeys());
     }
 
     [Fact]
-    public async Task The_catalogue_knows_after_a_restart_what_it_has_stored()
+    public async Task The_catalog_grain_keeps_its_state_across_a_restart()
     {
         IGroupCatalogueGrain catalogue = Silo.Grains.GetGrain<IGroupCatalogueGrain>(0);
         byte[]? told = null;
@@ -76,13 +78,13 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(0)]
     [InlineData(300)]
-    public async Task A_silo_that_starts_is_used_and_stops_logs_nothing_above_info(int lastCallsLateMs)
+    public async Task Starting_using_and_stopping_a_silo_logs_nothing_above_Information(int lastCallsLateMs)
     {
         await ReadyAsync();
         await Silo.Grains.GetGrain<IAccountGrain>("a").DepositAsync(5).WaitAsync(Patience);
         await Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "b").WaitAsync(Patience);
         _lateCalls.Delay = TimeSpan.FromMilliseconds(lastCallsLateMs);
-        // Its answer is of no interest: it is there to be on its way.
+        // The result does not matter. The call only has to be in flight during shutdown.
         Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "c").Ignore();
         await _lateCalls.Begun.Task.WaitAsync(Patience);
         await StopAsync(Silo);
@@ -91,13 +93,13 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    public async Task A_silo_that_the_others_have_declared_dead_is_not_ready_and_says_why()
+    public async Task A_silo_that_was_declared_dead_is_not_ready_and_reports_the_reason()
     {
         await ReadyAsync();
         TestSilo other = await StartAsync(Options());
         Assert.True(await other.Get<IClusterMembershipService>().TryKill(Silo.Groups.Address).WaitAsync(Patience));
         await _failure.Told.Task.WaitAsync(Patience);
-        // Orleans tells of it before its own status says so.
+        // Orleans calls the fatal error handler before it updates the silo's own status.
         await UntilAsync(() => Task.FromResult(Silo.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Dead), "it knows");
         Assert.False(Silo.Groups.IsReady);
         Assert.Contains("declared this one dead", Silo.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
@@ -109,23 +111,23 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         silo.Services.Configure<HttpInterfaceOptions>(clients => clients.SecretKeys = _secretKeys);
         silo.Services.AddLogging(logging => logging.AddProvider(_log));
         silo.Services.AddSingleton<IOutgoingGrainCallFilter>(services => _lateCalls.Of(services));
-        // Orleans' own ends the process, which is that of the tests.
+        // The default Orleans handler would terminate the test process.
         silo.Services.AddSingleton<IFatalErrorHandler>(_failure);
     }
 
-    /// <summary>Holds the calls of connections back, as a busy machine does.</summary>
+    /// <summary>Delays calls to connection grains, as a busy machine would.</summary>
     private sealed class LateCalls : IOutgoingGrainCallFilter
     {
         private IServiceProvider? _services;
         private ISiloStatusOracle? _silo;
         private int _afterTheEnd;
 
-        /// <summary>Null: not yet.</summary>
+        /// <summary>The delay to add, or <see langword="null"/> to let calls through.</summary>
         public TimeSpan? Delay { get; set; }
 
         public TaskCompletionSource Begun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        /// <summary>Those that left, or had not yet, when the silo had said that it stops.</summary>
+        /// <summary>The number of delayed calls that had not been sent before the silo started to stop.</summary>
         public int AfterTheEnd => _afterTheEnd;
 
         public LateCalls Of(IServiceProvider services)
@@ -165,7 +167,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
 
         public ConcurrentQueue<string> AboveInfo => _entries;
 
-        // Of the heap's kind and of a slow machine Orleans warns on its own account.
+        // Ignore these categories, in which Orleans warns about the GC mode and a slow machine.
         public ILogger CreateLogger(string categoryName) => new Noting(
             categoryName, categoryName is "Orleans.Runtime.Silo" or "Orleans.Runtime.Watchdog" or "Polly" ? null : _entries);
 
@@ -182,7 +184,8 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
             public void Log<TState>(
                 LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
             {
-                // That a stage of a stop or a call took long, and that a leader stood still or heard nothing, are words on the machine.
+                // These events only indicate a slow machine: a slow shutdown stage, a slow call, and a leader that
+                // stalled or got no responses.
                 if (IsEnabled(logLevel) && eventId.Id is not (100452 or 101215 or 3010 or 3012))
                     entries?.Enqueue($"{logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
             }

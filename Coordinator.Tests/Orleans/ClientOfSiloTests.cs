@@ -8,13 +8,15 @@ using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What the services of an application get whose own silo has the cluster. Nothing is connected to.</summary>
+/// <summary>
+/// Tests which client an application resolves when its own silo hosts the cluster. No connection is opened.
+/// </summary>
 public sealed class ClientOfSiloTests
 {
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void It_is_that_of_the_silo_unless_the_application_adds_another_one_before_or_after(bool isSiloFirst)
+    public void The_silo_client_is_the_default_unless_the_application_registers_its_own_in_any_order(bool isSiloFirst)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         if (isSiloFirst)
@@ -33,7 +35,7 @@ public sealed class ClientOfSiloTests
     }
 
     [Fact]
-    public async Task A_startup_task_that_would_wait_for_its_own_silo_keeps_the_host_from_starting()
+    public async Task A_startup_task_that_would_wait_for_its_own_silo_fails_host_startup()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddStartupTask<Nothing>("shop/migrate");

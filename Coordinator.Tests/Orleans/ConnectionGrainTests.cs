@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class ConnectionGrainTests
 {
     [Fact]
-    public async Task A_connection_that_has_ended_leaves_nothing_with_the_silo()
+    public async Task A_deactivated_connection_disposes_its_link_to_the_silo_shutdown_token()
     {
         using SiloEnding silo = new();
         ConnectionGrain grain = new(null!, Options.Create(new HttpInterfaceOptions()), silo, NullLoggerFactory.Instance);

@@ -7,7 +7,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A damaged page in one of three databases costs at most the peers of that database.</summary>
+/// <summary>Tests that a damaged page in one of three databases affects at most the peers of that database.</summary>
 public sealed class DamagedDatabaseTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 0;

@@ -14,8 +14,8 @@ using Orleans.Runtime.GrainDirectory;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// Two silos that both have the leader's peer, as Orleans may bring about: each of three silos has a peer, and the directory
-/// is made to say that the leader's is on another one.
+/// Tests two simultaneous activations of the leader's peer, which Orleans can cause. Each of three silos has one peer,
+/// and the test changes the directory to place the leader's peer on another silo.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenario(server)
@@ -31,13 +31,13 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
     protected override int Silos => 3;
 
     /// <param name="allLook">
-    /// Whether all silos learn of the second one at once; otherwise only the second one itself does, and the third still
-    /// follows and confirms the first.
+    /// Whether all silos learn of the second activation at once. If <see langword="false"/>, only the second silo does,
+    /// and the third silo still follows and confirms the first activation.
     /// </param>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_leaders_second_activation_fences_the_first_one_off_for_reads_too(bool allLook)
+    public async Task A_second_activation_of_the_leader_fences_off_the_first_for_writes_and_reads(bool allLook)
     {
         await UntilAsync(
             () => Task.FromResult(Running.All(silo => silo.Group.Peers.Count == 1 && silo.Group.AllRun)), "each silo has a peer");
@@ -46,7 +46,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         TestSilo second = Running.First(silo => silo != first);
         long epoch = await EpochAsync(leader);
 
-        // Half of them ask the one silo all along, half the other.
+        // Half of the callers always use the first silo, and half use the second.
         using var stopping = new CancellationTokenSource();
         Task[] callers = [.. Enumerable.Range(0, Callers).Select(caller => Task.Run(
             () => CallAsync((caller % 2 == 0 ? first : second).Group.Gateway, caller, stopping.Token)))];
@@ -62,12 +62,13 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
             {
                 if (first.Group.Tombstones.LeftOf(key) > TimeSpan.Zero)
                     return Task.FromResult(true);
-                // A follower speaks to its leader alone: should the third have come to lead, the second would not look for the peer.
+                // A follower contacts only its leader. If the third peer has become leader, the second silo would never
+                // look up the duplicated peer.
                 if (!allLook)
                     third.Group.Gateway.Leader()?.Post(replica => replica.TransferLeadership(leader));
                 return Task.FromResult(false);
             },
-            "the first one has a tombstone");
+            "the first silo has a tombstone");
         Assert.False(second.Group.Tombstones.LeftOf(key) > TimeSpan.Zero);
         await MoreAsync(callers, _writes);
         await MoreAsync(callers, _reads);
@@ -77,7 +78,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         await stopping.CancelAsync();
         await Task.WhenAll(callers).WaitAsync(Patience);
 
-        // What was acknowledged before is in what is read last.
+        // The final reads must reflect all acknowledged writes.
         var recorded = new RecordedGateway(_recorder);
         foreach (string name in Enumerable.Range(0, Keys).Select(KeyOf))
             await UntilAsync(() => recorded.ReadAsync(first.Group.Gateway, Callers, name).WaitAsync(Patience), "it is read");
@@ -115,7 +116,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         }
     }
 
-    /// <summary>Until each of the callers has been served as often again.</summary>
+    /// <summary>Waits until every caller has completed <c>ServedBetween</c> more operations.</summary>
     private async Task MoreAsync(Task[] callers, long[] served)
     {
         long[] before = [.. served.Select((_, caller) => Interlocked.Read(ref served[caller]))];
@@ -137,7 +138,10 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         return (long)(await look.ExecuteScalarAsync())!;
     }
 
-    /// <summary>Whoever looks now is sent there; the activation that it names is none, so that silo makes one.</summary>
+    /// <summary>
+    /// Points the peer's directory entry at another silo. The activation in the entry does not exist there, so that
+    /// silo creates one.
+    /// </summary>
     private async Task RedirectAsync(PeerId peer, TestSilo to)
     {
         PeerId other = to.Group.Hosted.View().Local!.Peer;

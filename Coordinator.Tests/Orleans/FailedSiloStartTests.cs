@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A silo that fails in the first stage of its start.</summary>
+/// <summary>Tests a silo that fails in the first stage of its startup.</summary>
 public sealed class FailedSiloStartTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("coordinator-");

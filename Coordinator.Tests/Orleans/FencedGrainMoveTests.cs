@@ -7,7 +7,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Fenced grains that leave their silo.</summary>
+/// <summary>Tests fenced grains that leave their silo.</summary>
 public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 2;
@@ -15,7 +15,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task State_that_came_along_is_read_again_under_the_lock(bool isOfOrleansClass)
+    public async Task Migrated_state_is_read_again_after_the_lock_is_acquired(bool isOfOrleansClass)
     {
         await ReadyAsync();
         IAccountGrain account = isOfOrleansClass
@@ -27,10 +27,10 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         SiloAddress to = Running.Select(silo => silo.Get<ILocalSiloDetails>().SiloAddress).First(silo => !silo.Equals(from));
         await using CoordinatorClient other = Running[0].Grains.CreateCoordinator(new CoordinatorClientOptions());
         Task<LockHandle> waiting = other.Locks.AcquireAsync(name);
-        await UntilAsync(async () => await other.Locks.DescribeAsync(name) is { Waiters.Count: 1 }, "another waits for the lock");
+        await UntilAsync(async () => await other.Locks.DescribeAsync(name) is { Waiters.Count: 1 }, "another client waits for the lock");
 
         await account.MoveAsync(to);
-        // Between the two activations.
+        // This client holds the lock between the two activations.
         LockHandle held = await waiting.WaitAsync(Patience);
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
         {
@@ -50,7 +50,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    public async Task What_the_grains_of_a_silo_held_is_free_as_soon_as_it_has_stopped()
+    public async Task The_locks_of_a_silo_are_released_as_soon_as_it_stops()
     {
         await ReadyAsync();
         TestSilo leaving = Running[1];
@@ -65,7 +65,9 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         Assert.Null(await sessions.DescribeAsync(session).WaitAsync(Patience));
     }
 
-    /// <summary>Null: it is between two silos.</summary>
+    /// <summary>
+    /// Calls the grain. Returns <see langword="null"/> if the call times out because the grain is moving between silos.
+    /// </summary>
     private static async Task<T?> AskAsync<T>(Func<Task<T>> ask) where T : class
     {
         try

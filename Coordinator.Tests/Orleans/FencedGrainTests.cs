@@ -6,10 +6,10 @@ using Orleans;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Grains that hold a lock for as long as they are active.</summary>
+/// <summary>Tests grains that hold a lock for as long as they are active.</summary>
 public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(server)
 {
-    /// <summary>Higher than any that a cluster of today grants.</summary>
+    /// <summary>A token higher than any that a cluster currently grants.</summary>
     private const long FarToken = 9_000_000_000_000_000_000;
 
     private IAccountGrain Account => Running[0].Grains.GetGrain<IAccountGrain>("a");
@@ -17,7 +17,7 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     private CoordinatorClient Coordinator => Running[0].Grains.GetCoordinator();
 
     [Fact]
-    public async Task What_a_grain_writes_has_its_token_which_grows_with_each_activation()
+    public async Task Grain_writes_carry_a_token_that_increases_with_each_activation()
     {
         await ReadyAsync();
         (long first, long balance) = await Account.DepositAsync(5).WaitAsync(Patience);
@@ -30,7 +30,7 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_grain_whose_lock_is_lost_ends_its_activation_and_the_next_has_a_higher_token()
+    public async Task A_grain_that_loses_its_lock_deactivates_and_the_next_activation_has_a_higher_token()
     {
         await ReadyAsync();
         (long first, _) = await Account.DepositAsync(5).WaitAsync(Patience);
@@ -43,13 +43,14 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
             {
                 try
                 {
-                    // The old one's count too, as long as it has not heard of it and nobody else has written.
+                    // Deposits of the old activation also count until it learns of the loss or another activation
+                    // writes.
                     after = await Account.DepositAsync(1);
                     deposits++;
                 }
                 catch (FenceLostException)
                 {
-                    // It has heard of it, and is still there to say so.
+                    // The old activation has learned of the loss but is not deactivated yet.
                 }
                 return after.Token > first;
             },
@@ -58,7 +59,7 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task An_activation_that_has_lost_its_lock_overwrites_nothing_that_a_later_token_has_written()
+    public async Task An_activation_that_lost_its_lock_cannot_overwrite_state_written_with_a_later_token()
     {
         await ReadyAsync();
         (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
@@ -69,9 +70,12 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         Assert.Contains($"\"Token\":{FarToken},\"Value\":5}}", await StoredAsync(), StringComparison.Ordinal);
     }
 
-    /// <summary>The lock's name was in another group before, or the storage belonged to a cluster with higher tokens.</summary>
+    /// <summary>
+    /// This occurs if the lock name was previously in another group, or if the storage belonged to a cluster with
+    /// higher tokens.
+    /// </summary>
     [Fact]
-    public async Task An_activation_that_has_its_lock_writes_over_a_higher_token()
+    public async Task An_activation_that_holds_its_lock_can_overwrite_state_with_a_higher_token()
     {
         await ReadyAsync();
         (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
@@ -88,7 +92,7 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_activation_answers_from_what_was_stored_before_it_had_its_lock(bool isOfOrleansClass)
+    public async Task An_activation_sees_state_that_was_stored_while_it_waited_for_its_lock(bool isOfOrleansClass)
     {
         await ReadyAsync();
         IAccountGrain account = isOfOrleansClass ? Running[0].Grains.GetGrain<IPurseGrain>("a") : Account;
@@ -103,15 +107,15 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         await ChangeStoredAsync("\"Value\":5", "\"Value\":105");
         await held.DisposeAsync();
 
-        // A call that waited too long for its answer has made the grain active all the same.
+        // Even if the call timed out, it has activated the grain.
         await activating.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         Assert.Equal(105, (await account.GetAsync().WaitAsync(Patience)).Balance);
     }
 
-    /// <summary>The first releases have its type in another assembly than later ones.</summary>
+    /// <summary>The first releases define the state type in a different assembly than later releases.</summary>
     [Fact]
-    public async Task State_is_stored_as_all_releases_open_it_and_opens_as_all_have_stored_it()
+    public async Task The_stored_state_format_is_compatible_with_all_releases_in_both_directions()
     {
         const string Former = "]], Coordinator.Client\"";
         await ReadyAsync();

@@ -4,7 +4,7 @@ using Orleans.Runtime.GrainDirectory;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A silo's memory of where grains are; <see cref="Clear"/> makes it look into the directory again.</summary>
+/// <summary>A silo's grain directory cache. <see cref="Clear"/> forces the silo to query the directory again.</summary>
 internal sealed class ForgetfulDirectoryCache : IGrainDirectoryCache
 {
     private readonly ConcurrentDictionary<GrainId, (GrainAddress Address, int Version)> _known = [];

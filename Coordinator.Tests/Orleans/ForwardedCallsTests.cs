@@ -3,14 +3,14 @@ using Coordinator.Grains.Orleans;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Two silos, here and there, between which answers are lost.</summary>
+/// <summary>Tests calls between a local and a remote silo when responses are lost.</summary>
 public sealed class ForwardedCallsTests
 {
     private readonly ForwardedCalls _here = new(), _there = new();
     private readonly TaskCompletionSource<ForwardedAnswer> _answer = new();
 
     [Fact]
-    public async Task A_wait_whose_answer_was_lost_ends_with_its_outcome_unknown()
+    public async Task A_forwarded_call_whose_response_was_lost_times_out()
     {
         Task<byte[]> asked = SendAsync(isAnswerLost: true);
         for (int check = 0; check < 5; check++)
@@ -18,7 +18,7 @@ public sealed class ForwardedCallsTests
         Assert.False(asked.IsCompleted);
         _answer.SetResult(new ForwardedAnswer());
         await CheckAsync();
-        // It may have been on its way until now.
+        // The response may still be in flight.
         Assert.False(asked.IsCompleted);
         while (!asked.IsCompleted)
         {
@@ -29,7 +29,7 @@ public sealed class ForwardedCallsTests
     }
 
     [Fact]
-    public async Task An_answer_that_comes_late_is_taken()
+    public async Task A_late_response_is_accepted()
     {
         Task<byte[]> asked = SendAsync(isAnswerLost: false);
         await CheckAsync();
@@ -39,7 +39,7 @@ public sealed class ForwardedCallsTests
     }
 
     [Fact]
-    public async Task Nothing_is_lost_while_a_silo_does_not_say_what_is_open_there()
+    public async Task A_call_is_not_considered_lost_while_the_remote_silo_does_not_report_its_open_calls()
     {
         Task<byte[]> asked = SendAsync(isAnswerLost: true);
         _answer.SetResult(new ForwardedAnswer());
@@ -49,7 +49,7 @@ public sealed class ForwardedCallsTests
     }
 
     [Fact]
-    public async Task Who_gives_up_is_not_told_that_it_was_lost()
+    public async Task A_canceled_call_reports_cancellation_instead_of_a_lost_response()
     {
         using CancellationTokenSource abandoned = new();
         Task<byte[]> asked = SendAsync(isAnswerLost: true, abandoned.Token);

@@ -4,18 +4,18 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What a silo that starts finds in the peers' databases, one of which it never reaches.</summary>
+/// <summary>Tests what a starting silo gathers from the peer databases when one of them is unreachable.</summary>
 public sealed class GatheredDatabasesTests
 {
     private static readonly OrleansFounding.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
 
     [Fact]
-    public async Task A_database_that_failed_once_is_asked_again_though_another_is_away() =>
+    public async Task A_database_failure_is_propagated_for_a_retry_even_while_another_database_is_unreachable() =>
         await Assert.ThrowsAsync<IOException>(
             () => GatherAsync(new("east", Task.FromException<StoredSilo>(new IOException())), Away));
 
     [Fact]
-    public async Task One_that_knows_the_cluster_is_enough()
+    public async Task One_database_that_knows_the_cluster_is_sufficient()
     {
         StoredSilo knows = new("east", Guid.NewGuid(), [1]);
         Assert.Equal(

@@ -11,13 +11,13 @@ using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Grains and Orleans clients that use Coordinator through grain calls; two silos.</summary>
+/// <summary>Tests grains and Orleans clients that use Coordinator through grain calls, on two silos.</summary>
 public sealed class GrainClientTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 2;
 
     [Fact]
-    public async Task Grains_of_all_silos_take_one_lock_in_turn()
+    public async Task Grains_on_all_silos_acquire_the_same_lock_one_at_a_time()
     {
         await ReadyAsync();
         Task<long>[] adding = [.. Enumerable.Range(0, 20).Select(i =>
@@ -27,7 +27,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_grain_leases_campaigns_and_is_told_no()
+    public async Task A_grain_can_acquire_a_lease_be_denied_a_held_lease_and_campaign()
     {
         await ReadyAsync();
         IOrderGrain first = Running[0].Grains.GetGrain<IOrderGrain>("first");
@@ -60,7 +60,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_value_of_a_megabyte_goes_through_grain_calls_and_back()
+    public async Task A_one_megabyte_value_round_trips_through_grain_calls()
     {
         await ReadyAsync();
         byte[] value = new byte[1024 * 1024];
@@ -72,7 +72,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_connection_in_which_a_message_is_missing_ends()
+    public async Task A_connection_with_a_missing_message_fails()
     {
         IConnectionGrain connection = Running[0].Grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
         await Assert.ThrowsAsync<InvalidOperationException>(() => connection.SendAsync(1, [1]));
@@ -80,7 +80,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_clients_leaving_gives_its_locks_back()
+    public async Task Disposing_a_client_releases_its_locks()
     {
         await ReadyAsync();
         CoordinatorClient other = Running[1].Grains.CreateCoordinator(new CoordinatorClientOptions());
@@ -93,7 +93,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task An_Orleans_client_that_stops_gives_back_what_was_locked_by_way_of_either_of_its_factories()
+    public async Task A_stopping_Orleans_client_releases_the_locks_acquired_through_either_grain_factory()
     {
         await ReadyAsync();
         using IHost host = await StartClientAsync();
@@ -108,15 +108,15 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_client_that_outlives_its_Orleans_client_reaches_nobody_and_does_no_harm()
+    public async Task A_Coordinator_client_that_outlives_its_Orleans_client_times_out_harmlessly()
     {
         await ReadyAsync();
         IHost host = await StartClientAsync();
         await using CoordinatorClient client = host.Services.GetRequiredService<IClusterClient>().CreateCoordinator(
             new CoordinatorClientOptions { RequestTimeout = TimeSpan.FromSeconds(1) });
-        // Another each time: what was not answered in that second is given back later.
+        // Use a new name for each attempt, because an acquire that timed out is released only later.
         int tries = 0;
-        await UntilAsync(async () => await client.Locks.TryAcquireAsync($"{++tries}") is not null, "it holds a lock");
+        await UntilAsync(async () => await client.Locks.TryAcquireAsync($"{++tries}") is not null, "the client holds a lock");
         await host.StopAsync();
         host.Dispose();
 

@@ -8,7 +8,7 @@ using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Scheduled jobs and startup tasks of an application whose own silo has the cluster.</summary>
+/// <summary>Tests the scheduled jobs and startup tasks of an application whose own silo hosts the cluster.</summary>
 public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server)
 {
     private const string Name = "billing/each-second";
@@ -16,12 +16,12 @@ public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server
     private readonly TaskCompletionSource _migrated = new();
 
     [Fact]
-    public async Task A_startup_task_runs_with_the_silo_and_a_run_says_how_it_ended_while_the_application_stops()
+    public async Task A_startup_task_runs_with_the_silo_and_a_run_reports_its_outcome_during_shutdown()
     {
         Assert.True(_migrated.Task.IsCompletedSuccessfully);
         await UntilAsync(() => Task.FromResult(_work.Runs.Count > 0), "a run has begun");
         TestSilo first = Running[0];
-        // As SIGTERM does, before any service is stopped.
+        // Signal shutdown before any service is stopped, as SIGTERM does.
         first.Get<IHostApplicationLifetime>().StopApplication();
         await StopAsync(first);
 
@@ -33,7 +33,7 @@ public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server
 
     protected override void Configure(ISiloBuilder silo)
     {
-        // The first run may begin before the test does.
+        // The first run may start before the test method does.
         _work.Do = _work.UntilToldAsync;
         silo.Services
             .AddSingleton(_work).AddSingleton(_migrated).AddSingleton(new InstanceName("silo"))

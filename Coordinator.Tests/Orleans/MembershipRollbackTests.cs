@@ -5,7 +5,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A running silo whose membership table is restored to an earlier state.</summary>
+/// <summary>Tests a running silo whose membership table is restored to an earlier state.</summary>
 public sealed class MembershipRollbackTests(PostgresServer server) : SiloScenario(server)
 {
     private IClusterMembershipService Membership => Running[0].Get<IClusterMembershipService>();

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Silos of one application that are configured with different databases.</summary>
+/// <summary>Tests silos of one application that are configured with different databases.</summary>
 public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server)
 {
     private static readonly FoundElsewhere Other = new("S1", IsBefore: false, Answers: true, ClusterId: null);
@@ -18,7 +18,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Beside_silos_that_run_a_cluster_one_with_another_database_runs_none(bool holdsOne)
+    public async Task A_silo_with_a_different_database_fails_to_start_while_other_silos_run_a_cluster(bool holdsOne)
     {
         await ReadyAsync();
         Guid running = await Running[0].Groups.Founded;
@@ -36,7 +36,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     }
 
     [Fact]
-    public async Task Of_several_that_start_at_once_the_first_founds_the_cluster_and_then_the_next_if_it_cannot()
+    public async Task The_first_of_several_starting_silos_bootstraps_the_cluster_and_the_next_takes_over_after_a_timeout()
     {
         OneCluster one = NewStart();
         _others = [Other with { IsBefore = true }];
@@ -50,7 +50,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     }
 
     [Fact]
-    public async Task A_silo_that_does_not_answer_may_run_the_cluster_and_is_waited_for()
+    public async Task Bootstrap_waits_for_an_unresponsive_silo_because_it_may_run_the_cluster()
     {
         OneCluster one = NewStart();
         _others = [Other with { Answers = false }];
@@ -63,7 +63,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     }
 
     [Fact]
-    public async Task What_another_silo_has_just_founded_is_looked_for_in_the_databases_before_this_one_is_refused()
+    public async Task A_silo_rechecks_its_databases_for_a_newly_bootstrapped_cluster_before_it_fails()
     {
         OneCluster one = NewStart();
         _others = [Other with { ClusterId = Guid.NewGuid() }];

@@ -5,7 +5,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What an operator types where the Orleans host keeps all peers in one database, by the program itself.</summary>
+/// <summary>
+/// Tests the operator commands with the real executable, for an Orleans host that keeps all peers in one database.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -16,7 +18,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     private static readonly string[] Keys = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups) + "/colour")];
 
     private readonly PostgresServer _server = new();
-    // The silo's, and two that lend their ports.
+    // The first home belongs to the silo. The other two only provide ports.
     private readonly SiloHome[] _homes = [new(), new(), new()];
 
     private SiloHome Home => _homes[0];
@@ -31,7 +33,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silo_is_saved_and_planned_and_another_is_made_of_the_files_once()
+    public async Task A_server_can_be_saved_and_planned_for_recovery_and_the_files_restored_exactly_once()
     {
         string before = await _server.CreateDatabaseAsync(), after = await _server.CreateDatabaseAsync();
         string folder = Path.Combine(Home.Folder, "all");
@@ -60,7 +62,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Of_a_silo_whose_peers_have_a_database_each_those_that_are_left_are_to_be_named()
+    public async Task Recovery_with_one_database_per_peer_requires_naming_the_surviving_databases()
     {
         string file = Path.Combine(Home.Folder, "silo.json");
         await File.WriteAllTextAsync(

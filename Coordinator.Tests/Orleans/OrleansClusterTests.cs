@@ -9,7 +9,9 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Three silo processes with the Orleans host, over one server; each test leaves them running.</summary>
+/// <summary>
+/// Tests three silo processes with the Orleans host on one PostgreSQL server. Each test must leave the silos running.
+/// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -19,15 +21,18 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
     protected override string LossesVariable => "COORDINATOR_ORLEANS_KILLS";
 
     [Fact]
-    public Task A_leader_whose_silo_stands_still_costs_no_more_than_that() => LoseLeadersAsync("stood", silo =>
+    public Task Pausing_the_leader_silo_loses_no_acknowledged_write_and_preserves_ordering() => LoseLeadersAsync("stood", silo =>
     {
         silo.Signal(UnixSignal.Stop);
         return Task.CompletedTask;
     });
 
-    /// <summary>Two that are gone without a word can't be outvoted by one, unless those who give no sign of life don't count.</summary>
+    /// <summary>
+    /// One silo cannot outvote two silos that vanished, unless silos without a recent heartbeat are excluded from the
+    /// vote.
+    /// </summary>
     [Fact]
-    public async Task A_silo_that_is_left_alone_by_two_that_stand_still_has_all_peers_and_serves()
+    public async Task The_only_responsive_silo_of_three_takes_over_all_peers_and_serves_requests()
     {
         await using CoordinatorClient client = cluster.Client(0);
         await client.Configuration.PutAsync("alone", "no");
@@ -42,7 +47,7 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
     }
 
     [Fact]
-    public async Task A_silo_that_stops_in_order_hands_over_and_its_peers_go_elsewhere()
+    public async Task A_silo_that_stops_gracefully_hands_over_leadership_and_its_peers_move_to_other_silos()
     {
         int leader = await cluster.LeadersSiloAsync();
         await using CoordinatorClient client = cluster.Client();
@@ -67,25 +72,25 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
             leader, cluster.Silo(leader),
             async () =>
             {
-                // The two that are left have all three peers, until the third is back.
+                // The two remaining silos host all three peers until the third silo returns.
                 await cluster.UntilElsewhereAsync(leader);
-                Output.WriteLine($"At full strength after {Stopwatch.GetElapsedTime(foundAt).TotalSeconds:F1} s");
+                Output.WriteLine($"All peers were running again after {Stopwatch.GetElapsedTime(foundAt).TotalSeconds:F1} s");
             },
             async () =>
             {
                 Dictionary<long, long> now = await cluster.EpochsElsewhereAsync(leader);
                 await cluster.BringBackAsync(leader);
-                // The machine made another one stand still as well, whose peers are rightly active anew.
+                // The machine also stalled another silo, whose peers were correctly reactivated.
                 if (cluster.Revived > revived)
                     return false;
-                // Whoever was active elsewhere has not been activated anew.
+                // Peers that were active on other silos were not reactivated.
                 Assert.Equal(others.OrderBy(one => one.Key), now.Where(one => others.ContainsKey(one.Key)).OrderBy(one => one.Key));
                 return true;
             });
     }
 }
 
-/// <summary>Three silos of one Orleans cluster, real processes, and the PostgreSQL server that they share.</summary>
+/// <summary>Three real silo processes of one Orleans cluster, and the PostgreSQL server that they share.</summary>
 public class OrleansCluster : IAsyncLifetime
 {
     private const int Count = 3;
@@ -101,10 +106,12 @@ public class OrleansCluster : IAsyncLifetime
 
     internal virtual int Groups => 1;
 
-    /// <summary>How many silos were started again that no test had struck, and that the others took for dead all the same.</summary>
+    /// <summary>
+    /// The number of silos that were restarted because they were declared dead without a test having disturbed them.
+    /// </summary>
     internal int Revived { get; private set; }
 
-    /// <summary>Of the program that silos are started with from now on.</summary>
+    /// <summary>The folder of the executable that is used for subsequent starts.</summary>
     internal string ProgramFolder { get; set; } = SiloProcess.ProgramFolder;
 
     internal string[] Urls => [.. _homes.Select(home => home.Address.ToString())];
@@ -153,7 +160,9 @@ public class OrleansCluster : IAsyncLifetime
 
     internal Task<string> GetAsync(int silo, string path) => Http.GetStringAsync(new Uri(_homes[silo].Address, path));
 
-    /// <summary>Until all that live are ready, and so many of them have the three peers among them.</summary>
+    /// <summary>
+    /// Waits until all running silos are ready and the three peers are spread over the given number of silos.
+    /// </summary>
     internal async Task UntilSpreadAsync(int silos)
     {
         await RunningCluster.UntilAsync(
@@ -178,7 +187,7 @@ public class OrleansCluster : IAsyncLifetime
         return All.First(silo => _ports[silo].Port == port);
     }
 
-    /// <summary>Until all peers are registered on silos that are none of these.</summary>
+    /// <summary>Waits until all peers are registered on silos other than the given ones.</summary>
     internal Task UntilElsewhereAsync(params int[] silos) => RunningCluster.UntilAsync(
         async () =>
         {
@@ -187,7 +196,7 @@ public class OrleansCluster : IAsyncLifetime
         },
         $"no peer is on silo {string.Join(" or ", silos)}");
 
-    /// <summary>Of the peers of the first group that are not on this silo, how often each was activated.</summary>
+    /// <summary>Returns the epochs of the first group's peers that are not on the given silo.</summary>
     internal async Task<Dictionary<long, long>> EpochsElsewhereAsync(int silo)
     {
         Dictionary<long, int> placed = await PlacedAsync();
@@ -203,13 +212,16 @@ public class OrleansCluster : IAsyncLifetime
         return epochs;
     }
 
-    /// <summary>Silos that stood still find out that the others took them for dead, and end; their supervisor starts them again.</summary>
+    /// <summary>
+    /// Resumes paused silos, waits until they find that they were declared dead and exit, and restarts them as a
+    /// supervisor would.
+    /// </summary>
     internal async Task BringBackAsync(params int[] silos)
     {
         await Task.WhenAll(silos.Where(IsUp).Select(async silo =>
         {
             Silo(silo).Signal(UnixSignal.Continue);
-            // It may be asked before it has found out, and must not say then that it is ready.
+            // The silo must not report ready, even before it finds that it was declared dead.
             while (IsUp(silo))
                 Assert.NotEqual(HttpStatusCode.OK, await Silo(silo).GetStatusAsync("/health/ready"));
             Assert.Equal((int)ExitCode.DeclaredDead, await Silo(silo).ExitAsync());
@@ -222,7 +234,10 @@ public class OrleansCluster : IAsyncLifetime
 
     private bool IsUp(int silo) => _silos[silo] is { } process && !process.HasExited;
 
-    /// <summary>As a supervisor does: on a busy machine a silo may stand still for so long that the others declare it dead.</summary>
+    /// <summary>
+    /// Restarts silos that were declared dead, as a supervisor would. On a busy machine, a silo can stall long enough
+    /// for that to happen.
+    /// </summary>
     private void Revive()
     {
         foreach (int silo in All.Where(silo => _silos[silo] is { HasExited: true, ExitCode: (int)ExitCode.DeclaredDead }))
@@ -232,7 +247,10 @@ public class OrleansCluster : IAsyncLifetime
         }
     }
 
-    /// <summary>Until the silos leave one connection: the server has 50, and of a killed one it does not know at once.</summary>
+    /// <summary>
+    /// Opens a connection, retrying until one is free. The server allows 50 connections and does not immediately notice
+    /// that a silo was killed.
+    /// </summary>
     internal async Task<NpgsqlConnection> ConnectAsync()
     {
         NpgsqlConnection? connection = null;
@@ -249,11 +267,11 @@ public class OrleansCluster : IAsyncLifetime
                 }
                 return true;
             },
-            "the server takes one more connection");
+            "PostgreSQL accepts another connection");
         return connection!;
     }
 
-    /// <summary>The silo port of each peer of the first group that is registered.</summary>
+    /// <summary>Returns the silo port of each registered peer of the first group.</summary>
     private async Task<Dictionary<long, int>> PlacedAsync()
     {
         await using NpgsqlConnection connection = await ConnectAsync();
@@ -272,7 +290,7 @@ public class OrleansCluster : IAsyncLifetime
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.UndefinedTable)
         {
-            // The first silo is about to make it.
+            // The first silo has not created the table yet.
         }
         return placed;
     }

@@ -20,7 +20,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     private protected override IReadOnlyList<PeerLoop> Peers => _silo!.Group.Peers;
 
     [Fact]
-    public async Task A_database_of_the_embedded_host_that_went_back_before_its_first_start_here_is_found()
+    public async Task A_rollback_of_an_embedded_host_database_is_detected_at_its_first_start_in_the_Orleans_host()
     {
         await StopAsync();
         await EmptyAsync();
@@ -39,7 +39,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     }
 
     [Fact]
-    public async Task An_emptied_database_becomes_no_new_cluster_by_itself()
+    public async Task An_emptied_database_does_not_bootstrap_a_new_cluster_automatically()
     {
         await PutAsync();
         await RestAsync();
@@ -51,7 +51,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     }
 
     [Fact]
-    public async Task A_machine_whose_silo_had_no_peer_when_an_operator_vouched_accuses_none_later()
+    public async Task TrustStorage_on_a_silo_without_peers_prevents_a_false_rollback_alarm_later()
     {
         await KeepRowsAsync();
         for (int i = 0; i < 20; i++)
@@ -78,7 +78,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     }
 
     [Fact]
-    public async Task A_silo_does_not_wait_for_a_database_that_is_refused()
+    public async Task A_silo_fails_immediately_if_the_database_schema_is_too_new()
     {
         await StopAsync();
         await using (NpgsqlConnection connection = await ConnectAsync())
@@ -97,7 +97,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
             Replica = Replica,
             WitnessFolder = witnessFolder,
             TrustStorage = trustStorage,
-            // Peers stay where they are.
+            // Prevent peers from being rebalanced.
             BalanceDelay = TimeSpan.FromHours(1),
         },
         silo => silo.Services.AddSingleton<ILoggerFactory>(Log));

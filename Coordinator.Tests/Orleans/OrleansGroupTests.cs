@@ -12,11 +12,11 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A group over silos that come and go, in this process.</summary>
+/// <summary>Tests one group on in-process silos that join and leave.</summary>
 public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]
-    public async Task Peers_spread_over_the_silos_that_come_and_gather_on_those_that_stay()
+    public async Task Peers_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         CoordinatorConfiguration configuration = Running[0].Grains.GetCoordinator().Configuration;
         await AnswerAsync(() => configuration.PutAsync("first", "1"));
@@ -29,16 +29,16 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
         await StopAsync(third);
         await UntilAsync(
             async () => (await PlacedAsync()) is { Count: 3 } placed && placed.Values.Distinct().Count() == 2,
-            "the two that stay have all peers");
+            "the two remaining silos have all peers");
         await AllRunAsync(second);
         await AnswerAsync(() => configuration.PutAsync("second", "2"));
     }
 
     [Fact]
-    public async Task Each_peer_has_its_database_and_one_that_was_emptied_gets_no_peer_back()
+    public async Task With_one_database_per_peer_an_emptied_database_does_not_get_its_peer_back()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
-        // Two that found at once: one is first, and both have the same group.
+        // Two silos bootstrap concurrently. One wins, and both end up with the same group.
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
         Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(Patience);
         Assert.Single(clusters.Distinct());
@@ -56,7 +56,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     [Fact]
-    public async Task Leadership_goes_to_the_peer_that_an_operator_names()
+    public async Task Leadership_is_transferred_to_the_peer_that_the_operator_specifies()
     {
         CoordinatorCluster cluster = Running[0].Grains.GetCoordinator().Cluster;
         await AllRunAsync(Running[0]);
@@ -67,7 +67,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     [Fact]
-    public async Task A_peer_that_is_fenced_off_leaves_a_tombstone_and_is_not_active_again_at_once()
+    public async Task A_fenced_peer_leaves_a_tombstone_and_is_not_reactivated_immediately()
     {
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var take = new NpgsqlCommand(
@@ -80,21 +80,25 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
         {
             await AllRunAsync(Running[0]);
             taken = (long)(await take.ExecuteScalarAsync())!;
-            await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "it has a tombstone");
-            // The other two go on.
+            await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "the peer has a tombstone");
+            // The other two peers keep serving.
             await AnswerAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
             found = (long)(await look.ExecuteScalarAsync())!;
         }
-        // Once it has expired, as it may have on a busy machine, the peer is rightly active again.
+        // Retry if the tombstone has expired, as it can on a busy machine, because the peer is then correctly
+        // reactivated.
         while (tombstones.LeftOf(fenced) <= TimeSpan.Zero);
         Assert.Equal(taken, found);
         await AllRunAsync(Running[0]);
         Assert.Equal(taken + 1, await look.ExecuteScalarAsync());
     }
 
-    /// <summary>An application's silos are one Orleans cluster, also if one of them has the connection string of another database.</summary>
+    /// <summary>
+    /// An application's silos form one Orleans cluster, even if one of them has the connection string of a different
+    /// database.
+    /// </summary>
     [Fact]
-    public async Task What_a_silo_of_another_cluster_tells_has_no_peer_here_leave_its_group()
+    public async Task Facts_from_a_silo_of_another_cluster_do_not_remove_a_local_peer_from_its_group()
     {
         await ReadyAsync();
         var leader = new GroupFact { PeerId = 4, LeaderPeerId = 4, State = "leader", Place = "peer 4", NextPeerId = 5, DeparturesKnown = true };
@@ -105,18 +109,18 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     [Fact]
-    public async Task The_catalogue_is_told_of_the_peers()
+    public async Task The_leader_reports_the_peers_to_the_catalog_grain()
     {
         IGroupCatalogueGrain catalogue = Running[0].Grains.GetGrain<IGroupCatalogueGrain>(0);
         byte[]? stored = null;
-        await UntilAsync(async () => (stored = await catalogue.GetAsync()) is not null, "the leader has told it");
+        await UntilAsync(async () => (stored = await catalogue.GetAsync()) is not null, "the leader has updated the catalog");
         GroupDescription known = GroupDescription.Parser.ParseFrom(stored);
         Assert.Equal([1L, 2L, 3L], known.Peers.Select(peer => peer.PeerId).Order());
         Assert.All(known.Peers, peer => Assert.Equal("voter", peer.Role));
     }
 
     [Fact]
-    public async Task Tables_are_installed_once_though_many_install_them()
+    public async Task Concurrent_and_repeated_table_installations_succeed()
     {
         string connectionString = Server.ConnectionString(await CreateDatabaseAsync());
         await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => OrleansTables.InstallAsync(connectionString, CancellationToken.None)));

@@ -7,24 +7,26 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Several groups on three silo processes with the Orleans host; each test leaves them running.</summary>
+/// <summary>
+/// Tests several groups on three silo processes with the Orleans host. Each test must leave the silos running.
+/// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITestOutputHelper output)
     : IClassFixture<OrleansGroupsCluster>
 {
-    // PostgreSQL counts reads with a delay of a second.
+    // PostgreSQL updates its read statistics with a delay of one second.
     private static readonly TimeSpan Unread = TimeSpan.FromSeconds(3);
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Groups_that_rest_and_whose_leaders_silo_is_killed_or_stands_still_are_led_again(bool standsStill)
+    public async Task Idle_groups_elect_new_leaders_after_the_leader_silo_is_killed_or_paused(bool standsStill)
     {
         string[] keys = [.. Enumerable.Range(0, cluster.Groups).Select(group =>
             Enumerable.Range(0, int.MaxValue).Select(i => $"space{i}/key").First(key => GroupOfName.Of(key, cluster.Groups) == group))];
-        // A session keeps its group awake: it ends with the client.
+        // Dispose the client, because its sessions would keep the groups from becoming idle.
         await using (CoordinatorClient client = cluster.Client())
         {
             foreach (string key in keys)
@@ -51,7 +53,10 @@ public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITes
             Assert.Equal("after", await cluster.GetAsync(silo, $"/v1/config/{key}"));
     }
 
-    /// <summary>Peers that are awake read their epochs.</summary>
+    /// <summary>
+    /// Waits until all groups are idle, which shows as no more reads of the peer table. Active peers read their epochs
+    /// regularly.
+    /// </summary>
     private async Task UntilAtRestAsync()
     {
         await using NpgsqlConnection connection = await cluster.ConnectAsync();
@@ -71,7 +76,7 @@ public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITes
     }
 }
 
-/// <summary>With eight groups.</summary>
+/// <summary>An <see cref="OrleansCluster"/> with eight groups.</summary>
 public sealed class OrleansGroupsCluster : OrleansCluster
 {
     internal override int Groups => 8;

@@ -10,7 +10,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Several groups over silos that come and go, in this process.</summary>
+/// <summary>Tests several groups on in-process silos that join and leave.</summary>
 public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(server)
 {
     private const int Count = 6;
@@ -27,7 +27,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     };
 
     [Fact]
-    public async Task Peers_and_leaders_of_all_groups_spread_over_the_silos_that_come_and_gather_on_those_that_stay()
+    public async Task Peers_and_leaders_of_all_groups_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         await PutAllAsync(Running[0], "first");
         await StartAsync(Options());
@@ -44,7 +44,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task The_client_in_a_grain_finds_the_group_of_each_name()
+    public async Task The_grain_client_routes_each_name_to_its_group()
     {
         await ReadyAsync();
         CoordinatorClient client = Running[0].Grains.GetCoordinator();
@@ -60,7 +60,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task Idle_groups_rest_and_tell_the_other_silos_nothing_but_what_changes()
+    public async Task Idle_groups_quiesce_and_send_only_changes_to_other_silos()
     {
         await StartAsync(Options());
         await UntilApartAsync(silos: 2);
@@ -74,14 +74,14 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         Assert.Equal((0, all.Version), (nothing.Groups.Count, nothing.Version));
 
         await PutAsync(Running[1], 2);
-        await UntilAsync(() => Task.FromResult(First.LocalPeers.ChangesSince(all.Version).Groups.Count > 0), "its group has news");
+        await UntilAsync(() => Task.FromResult(First.LocalPeers.ChangesSince(all.Version).Groups.Count > 0), "the group reports a change");
         Assert.All(First.LocalPeers.ChangesSince(all.Version).Groups, fact => Assert.Equal(2, fact.Group));
         await SleepAsync();
     }
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_leader_that_no_silo_tells_of_is_forgotten_by_those_who_rest()
+    public async Task Idle_followers_wake_up_when_no_silo_reports_their_leader()
     {
         OrleansGroups second = (await StartAsync(Options())).Groups;
         await UntilApartAsync(silos: 2);
@@ -92,11 +92,11 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await UntilAsync(
             () =>
             {
-                // Again, since late news would tell of it once more.
+                // Repeat the removal, because a late update would restore the leader.
                 group.UpdateRemotePeer(leader, null);
                 return Task.FromResult(group.Peers.All(peer => !peer.Status.IsQuiesced));
             },
-            "its followers are awake");
+            "the followers are awake");
         First.RemotePeers.Update(second.Address, second.LocalPeers.ChangesSince(since: 0));
         await PutAsync(Running[0], group.Group);
         await PutAsync(Running[1], group.Group);
@@ -104,7 +104,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task Another_number_of_groups_is_refused_with_the_stored_one_named()
+    public async Task A_different_group_count_is_rejected_and_the_error_names_the_stored_count()
     {
         await First.Founded.WaitAsync(Patience);
         TestSilo other = await StartAsync(Options() with { Groups = 4 });
@@ -115,7 +115,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task With_a_database_for_each_peer_all_groups_are_founded_at_once_and_outlive_the_loss_of_one()
+    public async Task With_one_database_per_peer_all_groups_bootstrap_together_and_survive_the_loss_of_a_database()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
@@ -136,14 +136,14 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     private async Task PutAllAsync(TestSilo silo, string value) => await Task.WhenAll(Keys.Select(key =>
         AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
 
-    /// <summary>Without a session, which would keep the group awake.</summary>
+    /// <summary>Writes without a session, which would keep the group from becoming idle.</summary>
     private Task PutAsync(TestSilo silo, int group)
     {
         var put = new Command { PutConfig = new PutConfig { Key = Keys[group], Value = ByteString.CopyFromUtf8("put") } };
         ErrorCode last = ErrorCode.Ok;
         return UntilAsync(
             async () => (last = (await silo.Groups.Gateways[group].ExecuteAsync(put, CancellationToken.None)).Result.Error) == ErrorCode.Ok,
-            () => $"it is put: {last}");
+            () => $"the put succeeds (last error: {last})");
     }
 
     private async Task CheckAllAsync(TestSilo silo, string value)
@@ -152,7 +152,9 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
             Assert.Equal(value, (await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
     }
 
-    /// <summary>Until every group runs whole, on so many silos, and all silos have as many peers.</summary>
+    /// <summary>
+    /// Waits until all peers of every group are running, spread evenly over the given number of silos.
+    /// </summary>
     private Task UntilApartAsync(int silos)
     {
         IReadOnlyDictionary<PeerId, SiloAddress>[] placed = [];
@@ -175,7 +177,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     private Task UntilLedEvenlyAsync() => UntilAsync(
         () => Task.FromResult(Running.All(
             silo => silo.Groups.Gateways.Count(gateway => gateway.Leader() is not null) == Count / Running.Count)),
-        "each silo leads as many groups");
+        "each silo leads the same number of groups");
 
     private Task SleepAsync() => UntilAsync(
         () => Task.FromResult(Running.SelectMany(silo => silo.Groups.Groups).SelectMany(group => group.Peers)

@@ -9,14 +9,16 @@ using Npgsql;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Peers of a group that come, go and are replaced, with a database for each, and with one for all.</summary>
+/// <summary>
+/// Tests adding, removing and replacing peers, with one database per peer and with a shared database.
+/// </summary>
 public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(server), IPeersApart
 {
     private static readonly string[] Places = ["east", "north", "west"];
 
     private readonly Dictionary<string, string> _databases = [];
 
-    /// <summary>The places of lost peers.</summary>
+    /// <summary>The storage location of each lost peer.</summary>
     private readonly Dictionary<long, string> _lost = [];
     private OrleansGroupOptions _options = null!;
     private int _silos;
@@ -28,7 +30,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     [Trait("Category", "Long")]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_peer_whose_database_was_emptied_is_replaced_by_a_new_one_when_asked_for_or_by_itself(bool isAsked)
+    public async Task A_peer_whose_database_was_emptied_is_replaced_on_request_or_automatically(bool isAsked)
     {
         _options = (await ApartAsync(Places)) with { ReplaceLostPeersAfter = isAsked ? null : TimeSpan.FromSeconds(1) };
         _silos = isAsked ? 2 : 1;
@@ -39,7 +41,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_group_grows_into_databases_that_are_listed_later_and_shrinks_again()
+    public async Task A_group_grows_into_newly_configured_databases_and_shrinks_again()
     {
         OrleansGroupOptions three = await ApartAsync("a", "b", "c");
         TestSilo first = await StartAsync(three);
@@ -67,13 +69,13 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
             });
         }
         await UntilWholeAsync(silos[1], (3, "c"), (4, "d"), (5, "e"));
-        await UntilAsync(async () => await CountRowsAsync("a") + await CountRowsAsync("b") == 0, "nothing is left of those that have left");
+        await UntilAsync(async () => await CountRowsAsync("a") + await CountRowsAsync("b") == 0, "the rows of the removed peers are deleted");
         await UntilForgottenAsync(silos);
         Assert.Equal("of five", await GetAsync(silos[1]));
     }
 
     [Fact]
-    public async Task In_a_database_that_all_share_peers_are_added_and_replaced_too()
+    public async Task Peers_can_be_added_and_replaced_in_a_shared_database()
     {
         OrleansGroupOptions options = Shared(await CreateDatabaseAsync());
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
@@ -92,7 +94,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_silo_that_starts_while_a_database_is_away_serves_and_takes_it_in_when_it_is_back()
+    public async Task A_silo_that_starts_while_a_database_is_unavailable_serves_and_uses_it_once_it_returns()
     {
         OrleansGroupOptions options = await ApartAsync("east", "north", "west");
         TestSilo first = await StartAsync(options);
@@ -116,7 +118,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     }
 
     [Fact]
-    public async Task What_acknowledged_means_is_told_by_each_silo_with_the_state_of_all_databases()
+    public async Task Every_silo_reports_the_durability_guarantee_and_the_state_of_all_databases()
     {
         OrleansGroupOptions options = await ApartAsync("east", "north", "west");
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
@@ -134,14 +136,16 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     }
 
     [Fact]
-    public async Task A_cluster_is_not_founded_with_an_even_number_of_databases()
+    public async Task A_cluster_is_not_bootstrapped_with_an_even_number_of_databases()
     {
         TestSilo silo = await StartAsync(await ApartAsync("east", "west"));
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(Patience));
         Assert.Contains("odd number of databases", refused.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>While no silo runs, so that nobody has it in memory.</summary>
+    /// <summary>
+    /// Empties a peer's database while no silo is running, so that no silo has the peer's state in memory.
+    /// </summary>
     async Task<long> IPeersApart.LoseAsync()
     {
         string place = Places[_lost.Count];
@@ -173,12 +177,12 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     private Task<TestSilo[]> StartAllAsync() => Task.WhenAll(Enumerable.Range(0, _silos).Select(_ => StartAsync(_options)));
 
-    /// <summary>The new one, while it takes another one's place.</summary>
+    /// <summary>Returns the peer in a location. During a replacement, returns the new peer.</summary>
     private async Task<long> PeerInAsync(string place) =>
         (await DescribeAsync(Running[0])).Peers.Where(peer => peer.Silo == place).Max(peer => peer.PeerId);
 
     private Task UntilForgottenAsync(TestSilo[] silos) => UntilAsync(
-        () => Task.FromResult(silos.All(silo => silo.Get<PeerStorageLocations>().Keys.Count == 3)), "nobody looks for those who have left");
+        () => Task.FromResult(silos.All(silo => silo.Get<PeerStorageLocations>().Keys.Count == 3)), "no silo looks up the removed peers");
 
     private static CoordinatorCluster Cluster(TestSilo silo) => silo.Grains.GetCoordinator().Cluster;
 
@@ -193,7 +197,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     private async Task<string?> GetAsync(TestSilo silo) =>
         (await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync("key")))?.GetString();
 
-    /// <summary>Until the group has these voters and no other peers, and all of them have caught up.</summary>
+    /// <summary>Waits until the group consists of exactly these voters and all of them have caught up.</summary>
     private async Task UntilWholeAsync(TestSilo silo, params (long, string)[] voters)
     {
         GroupInfo? group = null;

@@ -7,7 +7,9 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Releases of settings on three silos, each of which has an instance of the application, and somebody who releases.</summary>
+/// <summary>
+/// Tests settings rollouts on three silos. Each silo has one application instance and one client that starts rollouts.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(server)
 {
@@ -20,7 +22,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
     protected override int Silos => 3;
 
     [Fact]
-    public async Task Instances_at_all_silos_check_a_release_are_listed_and_have_what_is_released_to_them()
+    public async Task Instances_on_all_silos_validate_a_rollout_are_listed_and_receive_the_settings()
     {
         var ends = new Stack<IAsyncDisposable>();
         try
@@ -54,7 +56,10 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         }
     }
 
-    /// <summary>The first two are canaries. Each takes another number of items at the most, so that its refusal is its own.</summary>
+    /// <summary>
+    /// Connects an application instance and a client to each silo. The first two instances are canaries. Each instance
+    /// has a different item limit, so that its rejection is distinct.
+    /// </summary>
     private async Task ConnectToEachSiloAsync(Stack<IAsyncDisposable> ends)
     {
         await ReadyAsync();
@@ -77,7 +82,10 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         }
     }
 
-    /// <summary>Not all are waited for once one has refused, so it is asked until one answer names them all.</summary>
+    /// <summary>
+    /// Retries an invalid rollout until one response lists all instances. A rollout stops waiting for the remaining
+    /// instances after the first rejection.
+    /// </summary>
     private Task AllRefuseAsync() => UntilAsync(
         async () =>
         {
@@ -85,9 +93,12 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
             return refused is ReleaseRefusedException { Refusals: var all } && all.Count == Silos
                 && all.SelectMany(refusal => refusal.Instances).Order().SequenceEqual(_applications.Select(application => application.Name).Order());
         },
-        "the instances at all silos have refused it");
+        "the instances on all silos have rejected the rollout");
 
-    /// <summary>On a busy machine a canary may be silent for so long that the release is dropped.</summary>
+    /// <summary>
+    /// Rolls out a value to the canaries, with retries. On a busy machine, a canary can be unresponsive for so long
+    /// that the rollout is dropped.
+    /// </summary>
     private async Task AdoptByCanariesAsync(string items)
     {
         for (int tries = 1; ; tries++)
@@ -105,7 +116,10 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         }
     }
 
-    /// <summary>Just after a change of leader, no instance may be known.</summary>
+    /// <summary>
+    /// Starts a canary rollout, with retries. Immediately after a leader change, the leader might not know any instance
+    /// yet.
+    /// </summary>
     private static async Task<SettingsRelease> ReleaseToCanariesAsync(CoordinatorConfiguration releaser, string items)
     {
         for (int tries = 1; ; tries++)
@@ -128,11 +142,11 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
             await UntilAsync(
                 async () => await releaser.FindInstancesAsync(Prefix) is var listed
                     && listed.Sum(same => same.Count) == Silos && listed.Sum(same => same.Count * same.Releases.Count) == withRelease,
-                $"each silo lists all instances, {withRelease} of them with a release");
+                $"each silo lists all instances, {withRelease} of them with a rollout");
         }
     }
 
     private Task UntilTheyHaveAsync(params int[] items) => UntilAsync(
         () => Task.FromResult(_applications.Select(application => application.Shop.Items).SequenceEqual(items)),
-        () => $"they have {string.Join(", ", items)} items, and not {string.Join(", ", _applications.Select(application => application.Shop.Items))}");
+        () => $"the instances have {string.Join(", ", items)} items (actual: {string.Join(", ", _applications.Select(application => application.Shop.Items))})");
 }

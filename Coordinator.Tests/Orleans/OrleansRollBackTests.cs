@@ -16,8 +16,8 @@ using Orleans.Hosting;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// A peer's database that goes back in time while the peer is active nowhere, in silos with a database for each peer. No silo
-/// runs meanwhile, so nobody has it in memory.
+/// Tests a peer database that is rolled back while the peer is inactive, with one database for each peer. No silo runs
+/// during the rollback, so no silo has the later state in memory.
 /// </summary>
 public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(server)
 {
@@ -30,7 +30,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(true, "the witness that is kept apart from it has seen")]
     [InlineData(false, "has seen write")]
-    public async Task One_that_went_back_is_found_by_its_row_or_by_the_other_peers_and_stays_so(bool hasRow, string saying)
+    public async Task A_rolled_back_peer_is_detected_by_its_durability_marker_or_other_peers_and_stays_quarantined(bool hasRow, string saying)
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo silo = await StartAsync(options);
@@ -58,7 +58,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Those_that_were_put_back_on_purpose_run_when_their_operator_vouches_for_them_and_from_then_on()
+    public async Task Deliberately_restored_peers_run_with_TrustStorage_and_no_longer_need_it_afterward()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo silo = await StartAsync(options);
@@ -91,7 +91,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task On_the_directorys_own_server_all_others_have_to_answer_or_the_operator()
+    public async Task Sharing_the_directory_database_server_requires_a_response_from_all_peers_or_TrustStorage()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(Server.ConnectionString(await CreateDatabaseAsync()));
         TestSilo silo = await StartAsync(options);
@@ -113,7 +113,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    public async Task Databases_that_were_all_emptied_become_no_new_cluster_by_themselves()
+    public async Task Emptying_all_databases_does_not_bootstrap_a_new_cluster_automatically()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo silo = await StartAsync(options);
@@ -133,7 +133,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    public async Task Founding_notes_all_peers_before_they_are_stored_so_that_the_first_ones_wait_for_nobody_who_is_lost()
+    public async Task Bootstrap_writes_all_durability_markers_first_so_that_peers_do_not_wait_for_a_lost_peer()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync()) with { Groups = 4 };
         var places = new PeerStorageLocations(options);
@@ -173,11 +173,14 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         () => $"peers {string.Join(", ", peers)} are {state}; they are "
             + string.Join(", ", peers.Select(peer => PeerOf(silo, peer)?.Status)));
 
-    /// <summary>Nothing is pending, so all that is to be noted of others and of the own storage is.</summary>
+    /// <summary>
+    /// Waits until the group is idle. Nothing is pending then, so every peer has recorded the progress of its own
+    /// storage and of the other peers.
+    /// </summary>
     private Task RestAsync(TestSilo silo) => UntilAsync(
         () => Task.FromResult(silo.Group.Peers.Count == 3 && silo.Group.Peers.All(peer => peer.Status.IsQuiesced)), "the group rests");
 
-    /// <summary>Without a session, which would keep the group awake.</summary>
+    /// <summary>Writes without a session, which would keep the group from becoming idle.</summary>
     private static async Task PutAsync(TestSilo silo, string value)
     {
         using var patience = new CancellationTokenSource(Patience);

@@ -5,14 +5,14 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What the person who runs a silo of the Orleans host reads.</summary>
+/// <summary>Checks the log that an operator sees when running a silo of the Orleans host.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed partial class OrleansSiloLogTests
 {
     [Fact]
-    public async Task A_silo_that_starts_is_used_and_stops_logs_little_and_nothing_above_info()
+    public async Task A_normal_start_request_and_stop_log_few_entries_and_no_warnings()
     {
         PostgresServer server = new();
         await server.InitializeAsync();
@@ -47,7 +47,10 @@ public sealed partial class OrleansSiloLogTests
     [GeneratedRegex(@"^\d\d:\d\d:\d\d (?<level>\w+): ")]
     private static partial Regex Entry();
 
-    /// <summary>Of one that is slow now Orleans' watchdog and scheduler rightly warn, and so does a leader that stood still or heard nothing.</summary>
+    /// <summary>
+    /// Matches warnings that are expected on a slow machine. They come from the Orleans watchdog and scheduler, and
+    /// from a leader that stalled or received no responses.
+    /// </summary>
     [GeneratedRegex(@" Orleans\.Runtime\.Watchdog\[| Orleans\.[\w.]+\[(100452|101215)\]| Coordinator\.[\w.]+\[(3010|3011|3012)\]")]
     private static partial Regex OfSlowMachine();
 }

@@ -12,10 +12,15 @@ using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What Orleans' providers and its membership are given to work with.</summary>
+/// <summary>
+/// Tests the tables and options that Coordinator supplies to the Orleans providers and to Orleans membership.
+/// </summary>
 public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
-    /// <summary>As in the scripts that Orleans 10.4.2 publishes for PostgreSQL: clustering, directory, persistence, reminders; main has none.</summary>
+    /// <summary>
+    /// The query keys in the PostgreSQL scripts of Orleans 10.4.2: clustering, directory, persistence and reminders.
+    /// The main script has none.
+    /// </summary>
     private static readonly string[] Published =
     [
         "CleanupDefunctSiloEntriesKey", "CleanupDefunctSiloEntryKey", "DeleteMembershipTableEntriesKey", "GatewaysQueryKey",
@@ -31,11 +36,11 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData("Host=a", 4)]
     [InlineData("Host=a;Maximum Pool Size=9", 9)]
     [InlineData("Host=a;MaxPoolSize=100", 100)]
-    public void The_providers_share_few_connections_unless_the_string_says_how_many(string given, int most) =>
+    public void The_providers_share_a_small_pool_unless_the_connection_string_sets_its_size(string given, int most) =>
         Assert.Equal(most, new NpgsqlConnectionStringBuilder(OrleansTables.ConnectionString(given)).MaxPoolSize);
 
     [Fact]
-    public async Task A_database_that_was_made_earlier_gets_the_texts_of_all_queries_that_Orleans_knows()
+    public async Task An_existing_database_receives_all_missing_Orleans_queries()
     {
         string database = await server.CreateDatabaseAsync();
         await OrleansTables.InstallAsync(server.ConnectionString(database), CancellationToken.None);
@@ -107,7 +112,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task A_machine_that_goes_down_while_it_makes_the_tables_holds_up_nobody_for_long()
+    public async Task A_machine_that_fails_while_creating_the_tables_does_not_block_other_servers_for_long()
     {
         string database = await server.CreateDatabaseAsync();
         await OrleansTables.InstallAsync(server.ConnectionString(database), CancellationToken.None);
@@ -130,12 +135,12 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
 
         Assert.False(down.IsCompleted);
         proxy.CutClients();
-        // Back again, it finds the tables made.
+        // After it reconnects, the first caller finds that the tables exist.
         await down.WaitAsync(TimeSpan.FromMinutes(2));
     }
 
     [Fact]
-    public void Three_missed_probes_of_a_second_each_and_no_fewer_are_a_death()
+    public void A_silo_is_declared_dead_after_three_missed_one_second_probes()
     {
         var services = new ServiceCollection();
         new Builder(services).UseCoordinatorMembership();

@@ -4,7 +4,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Silos on two machines, which are two network and process name spaces here, over one database that both reach.</summary>
+/// <summary>
+/// Tests silos on two machines that share one database. Separate network and PID namespaces simulate the machines.
+/// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -43,7 +45,7 @@ public sealed class OtherMachineTests : IAsyncLifetime
             "--data", other.DataFolder, "--listen", $"http://{Address}:{other.Port}", "--allow-insecure", "true");
         int code = await second.ExitAsync();
         Assert.True(code == (int)ExitCode.AddressUnavailable, second.Output);
-        // It says which silo has to be given another address.
+        // The message names the silo that needs a different address.
         Assert.Contains("127.0.0.1:", second.Output, StringComparison.Ordinal);
         Assert.Contains("Coordinator:Orleans:Endpoint", second.Output, StringComparison.Ordinal);
         Assert.False(first.HasExited, first.Output);

@@ -2,7 +2,7 @@ using Coordinator.Grains.Orleans;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Snapshots that travel in parts.</summary>
+/// <summary>Tests the reassembly of snapshots that are sent in parts.</summary>
 public sealed class PartAssemblerTests
 {
     private readonly PartAssembler _parts = new();
@@ -12,7 +12,7 @@ public sealed class PartAssemblerTests
     [InlineData(PartAssembler.PartBytes)]
     [InlineData(PartAssembler.PartBytes + 1)]
     [InlineData((5 * PartAssembler.PartBytes) - 7)]
-    public void A_message_is_whole_with_its_last_part_whatever_the_order(int bytes)
+    public void A_message_is_complete_when_its_last_part_arrives_in_any_order(int bytes)
     {
         byte[] message = new byte[bytes];
         new Random(bytes).NextBytes(message);
@@ -25,7 +25,7 @@ public sealed class PartAssemblerTests
     }
 
     [Fact]
-    public void A_later_message_of_the_sender_gives_the_earlier_up_and_other_senders_are_apart()
+    public void A_newer_message_discards_the_incomplete_message_of_the_same_sender_only()
     {
         Assert.Null(_parts.Add(1, 1, 0, 2, [1]));
         Assert.Null(_parts.Add(1, 2, 1, 2, [4]));
@@ -36,7 +36,7 @@ public sealed class PartAssemblerTests
     }
 
     [Fact]
-    public void What_a_dead_sender_has_begun_is_dropped_when_another_ones_message_is_whole()
+    public void The_incomplete_message_of_a_dead_sender_is_dropped_when_another_message_completes()
     {
         Assert.Null(_parts.Add(1, 1, 0, 2, [1]));
         Assert.Null(_parts.Add(2, 1, 0, 3, [1]));
@@ -48,7 +48,7 @@ public sealed class PartAssemblerTests
     }
 
     [Fact]
-    public void A_part_that_comes_twice_counts_once()
+    public void A_duplicate_part_counts_once()
     {
         Assert.Null(_parts.Add(1, 1, 0, 2, [1]));
         Assert.Null(_parts.Add(1, 1, 0, 2, [1]));
@@ -60,6 +60,6 @@ public sealed class PartAssemblerTests
     [InlineData(2, 2)]
     [InlineData(-1, 2)]
     [InlineData(0, 1_000_000)]
-    public void A_part_that_cannot_be_is_refused(int part, int parts) =>
+    public void An_invalid_part_number_or_count_is_rejected(int part, int parts) =>
         Assert.Throws<ArgumentException>(() => _parts.Add(1, 1, part, parts, [1]));
 }

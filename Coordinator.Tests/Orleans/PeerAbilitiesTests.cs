@@ -6,13 +6,13 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Which silo may have a peer when none can run it now.</summary>
+/// <summary>Tests which silo is preferred for a peer that no silo can currently run.</summary>
 public sealed class PeerAbilitiesTests
 {
     private static readonly PeerKey Peer = new(0, new PeerId(2));
 
     [Fact]
-    public void A_program_that_applies_the_level_comes_first_then_the_database_then_the_tombstone()
+    public void Silos_are_ranked_by_feature_level_then_database_access_then_tombstone()
     {
         var able = new SiloFacts { SupportedLevel = FeatureLevels.Known };
         SiloFacts failed = able.Clone(), cutOff = able.Clone(), earlier = able.Clone();
@@ -28,7 +28,7 @@ public sealed class PeerAbilitiesTests
     }
 
     [Fact]
-    public void What_concerns_another_peer_or_an_earlier_level_is_no_obstacle()
+    public void Restrictions_on_other_peers_or_unused_feature_levels_do_not_disqualify_a_silo()
     {
         var silo = new SiloFacts { SupportedLevel = FeatureLevels.KnownBefore, Unreached = { "west" }, Avoid = { "0/1", "1/2" } };
 

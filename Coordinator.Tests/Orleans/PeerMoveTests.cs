@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class PeerMoveTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]
-    public async Task Peers_move_while_their_grains_serve_unlimited_waits()
+    public async Task Peers_move_while_their_grains_serve_requests_that_wait_indefinitely()
     {
         await UntilAsync(() => Task.FromResult(Running[0].Group.Peers.Count == 3 && Running[0].Group.AllRun), "one silo has all peers");
         CoordinatorClient client = Running[0].Grains.GetCoordinator();

@@ -4,20 +4,20 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Where peers go, without Orleans: silos are letters.</summary>
+/// <summary>Tests peer placement without Orleans. Letters represent silos.</summary>
 public sealed class PeerPlacementPolicyTests
 {
     private static readonly PeerId[] Three = Ids(3);
 
     [Fact]
-    public void Peers_that_are_nowhere_go_to_silos_of_their_own_though_each_is_placed_without_the_others()
+    public void Independently_placed_peers_are_assigned_to_different_silos()
     {
         ZonedSilo<char>[] spots = Spots("a b c");
         Assert.Equal("abc", string.Concat(Three.Select(peer => PeerPlacementPolicy.Choose(new(0, peer), spots, NoPlaces, Three))));
     }
 
     [Fact]
-    public void A_peer_goes_to_the_silo_that_has_none()
+    public void A_peer_is_placed_on_the_silo_without_a_peer()
     {
         var placed = new Dictionary<PeerId, char> { [new(1)] = 'a', [new(3)] = 'c' };
         Assert.Equal('b', PeerPlacementPolicy.Choose(new(0, new(2)), Spots("a b c"), placed, Three));
@@ -42,7 +42,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void Zones_share_the_peers_before_silos_of_one_zone_do()
+    public void Peers_are_spread_across_zones_before_silos_within_a_zone()
     {
         ZonedSilo<char>[] spots = Spots("a:x b:x c:x d:y e:z");
         var placed = new Dictionary<PeerId, char>();
@@ -52,7 +52,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void Each_group_begins_with_another_silo()
+    public void Placement_starts_at_a_different_silo_for_each_group()
     {
         ZonedSilo<char>[] spots = Spots("a b c d e");
         string[] placed = [.. Enumerable.Range(0, 10).Select(group =>
@@ -62,7 +62,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void A_peer_that_is_moved_goes_where_no_other_silo_has_fewer_of_its_group()
+    public void A_peer_may_move_only_to_a_silo_with_the_fewest_peers_of_its_group()
     {
         var placed = new Dictionary<PeerId, char> { [new(1)] = 'a', [new(2)] = 'b', [new(3)] = 'b' };
         ZonedSilo<char>[] spots = Spots("a b c d");
@@ -71,7 +71,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void When_a_silo_is_back_the_fullest_gives_a_peer_and_keeps_its_leader()
+    public void When_a_silo_returns_the_fullest_silo_moves_a_peer_to_it_and_keeps_the_leader()
     {
         Assert.Equal("2>c", Moves('b', "a b c", leader: 3, "abb"));
         Assert.Equal("3>c", Moves('b', "a b c", leader: 1, "abb"));
@@ -83,33 +83,33 @@ public sealed class PeerPlacementPolicyTests
         Assert.Equal("", Moves('b', "a b", leader: 1, "abb"));
 
     [Fact]
-    public void Of_two_silos_that_have_too_many_only_one_gives()
+    public void Only_one_of_two_overloaded_silos_moves_a_peer()
     {
         Assert.Equal("", Moves('a', "a b c", leader: 1, "aabbb"));
         Assert.Equal("5>c", Moves('b', "a b c", leader: 1, "aabbb"));
     }
 
     [Fact]
-    public void Of_each_group_one_peer_goes_and_to_the_silo_that_has_fewest()
+    public void One_peer_per_group_moves_to_the_silo_with_the_fewest_peers()
     {
-        // Silos c and d have none: the groups' peers are shared out between them.
+        // Silos c and d have no peers, so the moved peers are divided between them.
         Assert.Equal("0/3>c 1/3>d 2/3>c", Moves('a', "a b c d", leader: 1, "aba", "aba", "aba", "bab"));
         Assert.Equal("0/3>c 1/3>d", Moves('a', "a b c d", leader: 1, most: 2, "aba", "aba", "aba", "bab"));
         Assert.Equal("3/3>d", Moves('b', "a b c d", leader: 1, "aba", "aba", "aba", "bab"));
     }
 
     [Fact]
-    public void When_no_silo_has_several_of_a_group_the_one_that_has_most_in_all_gives_to_the_one_that_has_fewest()
+    public void When_all_groups_are_spread_a_peer_moves_from_the_fullest_silo_to_the_emptiest()
     {
-        // a, b and c have four each, and d has come: three are everybody's share.
+        // Silos a, b and c have four peers each, and d has joined. An even share is three peers per silo.
         Assert.Equal("0/1>d", Moves('a', "a b c d", leader: 2, "abc", "abc", "abc", "abc"));
         Assert.Equal("", Moves('b', "a b c d", leader: 2, "abc", "abc", "abc", "abc"));
-        // A difference of one is left alone.
+        // A difference of one peer causes no move.
         Assert.Equal("", Moves('b', "a b c d", leader: 2, "bcd", "abd", "abc"));
     }
 
     [Fact]
-    public void Moves_come_to_an_end_with_all_groups_apart_and_all_silos_as_full()
+    public void Rebalancing_terminates_with_all_groups_spread_and_all_silos_evenly_loaded()
     {
         for (int seed = 0; seed < 200; seed++)
         {
@@ -125,7 +125,7 @@ public sealed class PeerPlacementPolicyTests
             int steps = 0;
             for (bool any = true; any; steps++)
             {
-                Assert.True(steps < 200, $"seed {seed}: peers move for ever");
+                Assert.True(steps < 200, $"seed {seed}: the peers never stop moving");
                 any = false;
                 foreach (ZonedSilo<char> own in spots)
                 {
@@ -147,7 +147,7 @@ public sealed class PeerPlacementPolicyTests
         }
     }
 
-    /// <param name="groups">The silo of each of its peers.</param>
+    /// <param name="groups">One string per group, with the silo letter of each peer.</param>
     private static string Moves(char own, string spots, int leader, params string[] groups) => Moves(own, spots, leader, most: 16, groups);
 
     private static string Moves(char own, string spots, int leader, int most, params string[] groups)
@@ -162,7 +162,7 @@ public sealed class PeerPlacementPolicyTests
 
     private static PeerId[] Ids(int count) => [.. Enumerable.Range(1, count).Select(id => new PeerId(id))];
 
-    /// <summary>"a:x" is silo a in zone x.</summary>
+    /// <summary>Parses a list of silos, in which "a:x" means silo a in zone x.</summary>
     private static ZonedSilo<char>[] Spots(string text) =>
         [.. text.Split(' ').Select(spot => new ZonedSilo<char>(spot[0], spot.Length > 2 ? spot[2..] : ""))];
 }

@@ -10,24 +10,24 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// A group whose silo asks its peer only once, at the start, how it is. One peer: of several, any that is active brings the
-/// others back by what it has to say to them.
+/// Tests a group whose silo polls its peer only once, at startup. The group has one peer, because with several, the
+/// messages of any active peer would reactivate the rest.
 /// </summary>
 public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
 {
     private OrleansGroup Group => Running[0].Group;
 
     [Fact]
-    public async Task The_catalogues_reminder_brings_back_a_peer_that_nobody_looks_after()
+    public async Task The_catalog_reminder_reactivates_a_peer_that_no_silo_polls()
     {
         IGroupCatalogueGrain catalogue = Running[0].Grains.GetGrain<IGroupCatalogueGrain>(0);
-        await UntilAsync(async () => await catalogue.GetAsync() is not null, "the catalogue knows the peers");
+        await UntilAsync(async () => await catalogue.GetAsync() is not null, "the catalog lists the peers");
         var put = new Command { PutConfig = new PutConfig { Key = "kept", Value = ByteString.CopyFromUtf8("yes") } };
         await UntilAsync(
             async () => (await Group.Gateway.ExecuteAsync(put, CancellationToken.None)).Result.Error == ErrorCode.Ok, "it is put");
         IRaftPeerGrain peer = Running[0].Grains.GetGrain<IRaftPeerGrain>(PeerStorageLocations.KeyOf(0, new PeerId(1)));
         await peer.AsReference<IGrainManagementExtension>().DeactivateOnIdle();
-        await UntilAsync(async () => Group.Peers.Count == 0 && (await PlacedAsync()).Count == 0, "it is active nowhere");
+        await UntilAsync(async () => Group.Peers.Count == 0 && (await PlacedAsync()).Count == 0, "the peer is not active on any silo");
         Assert.Equal(ErrorCode.NoQuorum, (await ReadAsync()).Error);
         Assert.Empty(await PlacedAsync());
 

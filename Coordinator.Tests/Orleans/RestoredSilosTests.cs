@@ -16,8 +16,8 @@ using Npgsql;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// Silos that become a cluster of two groups which is made of snapshot files, in this process; all peers in one database, or
-/// each in its own.
+/// Tests in-process silos that restore a cluster of two groups from snapshot files. The peers either share one database
+/// or have one each.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(server)
@@ -35,7 +35,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Of_what_silos_have_saved_others_are_made_and_go_on_with_it_and_are_not_made_again(bool isApart)
+    public async Task A_cluster_restored_from_saved_snapshots_continues_from_them_and_is_not_restored_twice(bool isApart)
     {
         ClusterRestore saved = await SaveAsync("saved");
         OrleansGroupOptions options = await OptionsAsync(isApart);
@@ -60,7 +60,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Silos_with_the_files_that_start_at_once_are_one_cluster_and_so_are_those_that_come_while_it_runs(bool isApart)
+    public async Task Restoring_silos_form_one_cluster_whether_they_start_concurrently_or_join_later(bool isApart)
     {
         OrleansGroupOptions options = await OptionsAsync(isApart);
         OrleansGroupOptions restoring = options with { Restore = Files };
@@ -81,7 +81,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_cluster_that_began_empty_has_no_place_for_a_silo_that_is_to_restore(bool isApart)
+    public async Task A_cluster_that_started_empty_rejects_a_silo_that_is_configured_to_restore(bool isApart)
     {
         OrleansGroupOptions options = await OptionsAsync(isApart);
         TestSilo empty = await StartAsync(options);
@@ -92,7 +92,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task What_was_begun_in_one_database_is_finished_by_a_silo_with_the_files_and_others_wait_for_that()
+    public async Task A_partial_restore_is_completed_by_a_silo_with_the_files_while_other_silos_wait()
     {
         OrleansGroupOptions options = await OptionsAsync(isApart: true);
         Guid begun = await BeginAsync(options);
@@ -108,7 +108,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Assert.Equal(begun, await without.Groups.Founded.WaitAsync(Patience));
         await CheckAsync(without, "blue");
         Assert.Null(NoticeOf(without));
-        // And of the database that was the first to be written, no more than the others need.
+        // The cluster depends on the database that was written first no more than on the other two.
         await StopAsync(with);
         await StopAsync(without);
         await DropAsync(options, "east");
@@ -118,7 +118,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task A_silo_that_may_run_what_was_restored_and_does_not_answer_is_waited_for()
+    public async Task A_restoring_silo_waits_for_an_unresponsive_silo_that_might_run_the_restored_cluster()
     {
         await using PeerDatabase database = await OpenAsync(Server.ConnectionString(Database));
         RestoreOrder order = RestoredBootstrap.OrderOf(Files)!;
@@ -136,7 +136,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansRestore NewStart() => new(Files, _ => Task.FromResult(others), new FoundingNotice(told.Add, NullLogger.Instance));
         Task<bool> AgreesAsync(OrleansRestore start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
-        // Nobody has led it: a start before this one has died.
+        // The cluster has never had a leader, which means that an earlier start crashed.
         Assert.True(await AgreesAsync(NewStart()));
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var lead = new NpgsqlCommand("UPDATE coordinator.peer SET term = 2 WHERE peer_id = 3", connection);
@@ -157,7 +157,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task Of_one_database_that_is_left_of_three_all_groups_are_rebuilt_and_restored()
+    public async Task All_groups_are_rebuilt_and_restored_from_the_one_surviving_database_of_three()
     {
         OrleansGroupOptions options = await OptionsAsync(isApart: true);
         TestSilo silo = await StartAsync(options);
@@ -165,7 +165,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await UntilAsync(
             () => Task.FromResult(silo.Groups.Groups.All(group => group.Peers.Count == Places.Length
                 && group.Peers.Select(peer => peer.Status.AppliedIndex).Distinct().Count() == 1)),
-            "all peers have applied all");
+            "all peers have applied all entries");
         await StopAsync(silo);
 
         SurvivingDatabase? left = null;
@@ -178,7 +178,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
                 }
                 catch (RecoveryException e) when (e.Message.Contains("is in use", StringComparison.Ordinal))
                 {
-                    // The server ends the silo's connections a moment after the silo has.
+                    // PostgreSQL closes its side of the connections shortly after the silo does.
                 }
                 return left is not null;
             },
@@ -193,7 +193,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public void Files_that_are_no_whole_cluster_are_refused_before_anything_is_made()
+    public void An_incomplete_set_of_snapshot_files_is_rejected_before_anything_is_created()
     {
         ArgumentException refused = Assert.Throws<ArgumentException>(
             () => (Options() with { Groups = 3, Restore = Files }).Validate());
@@ -212,7 +212,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
 
     private static SnapshotFile Parse(SavedState state) => SnapshotFile.Parse(SavedStates.FileOf(state));
 
-    /// <summary>Of databases that nothing is in.</summary>
+    /// <summary>Returns options that use new, empty databases.</summary>
     private async Task<OrleansGroupOptions> OptionsAsync(bool isApart)
     {
         if (!isApart)
@@ -223,7 +223,9 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         return Options() with { ConnectionString = await CreateDirectoryAsync(), Databases = databases };
     }
 
-    /// <summary>What a silo of another cluster has of all its groups when these values are put.</summary>
+    /// <summary>
+    /// Starts a separate cluster, writes <paramref name="value"/> to each group, and returns snapshots of all groups.
+    /// </summary>
     private async Task<ClusterRestore> SaveAsync(string value)
     {
         TestSilo silo = await StartAsync(Options());
@@ -239,7 +241,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         return new ClusterRestore { Files = files };
     }
 
-    /// <summary>As a silo leaves it that dies when it has written the first database.</summary>
+    /// <summary>Creates the state that a silo leaves if it crashes after writing the first database.</summary>
     private static async Task<Guid> BeginAsync(OrleansGroupOptions options)
     {
         List<StoredSilo> claimed = [];
@@ -269,7 +271,9 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await drop.ExecuteNonQueryAsync();
     }
 
-    /// <summary>The silo's start with this, which founds and finds nothing.</summary>
+    /// <summary>
+    /// Asserts that a silo with these options fails to start, without bootstrapping or joining a cluster.
+    /// </summary>
     private async Task RefusedAsync(OrleansGroupOptions options, string because)
     {
         TestSilo silo = await StartAsync(options);

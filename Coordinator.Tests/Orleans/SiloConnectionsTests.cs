@@ -9,7 +9,7 @@ public sealed class SiloConnectionsTests
     [Theory]
     [InlineData(900, false)]
     [InlineData(1_200, true)]
-    public async Task The_end_of_a_connection_is_told_unless_somebody_only_looked_who_listens(int lastsMs, bool isTold)
+    public async Task A_closed_connection_is_reported_unless_it_was_only_a_short_probe(int lastsMs, bool isTold)
     {
         FakeTimeProvider time = new();
         SiloConnections connections = new(time);

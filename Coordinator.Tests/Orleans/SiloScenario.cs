@@ -7,7 +7,7 @@ using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Silos of one application over one database, in this process.</summary>
+/// <summary>Base class for tests that run the silos of one application in this process, sharing one database.</summary>
 public abstract class SiloScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -48,7 +48,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         BalanceDelay = TimeSpan.FromMilliseconds(200),
     };
 
-    /// <summary>Of each silo, what else it has.</summary>
+    /// <summary>Applies additional configuration to each silo.</summary>
     protected virtual void Configure(ISiloBuilder silo)
     {
     }
@@ -60,8 +60,11 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         return database;
     }
 
-    /// <summary>A database for the grain directory on a server of its own, as it should be where peers have databases.</summary>
-    /// <returns>Its connection string.</returns>
+    /// <summary>
+    /// Creates a grain directory database on a separate PostgreSQL server, as recommended when each peer has its own
+    /// database.
+    /// </summary>
+    /// <returns>The connection string of the database.</returns>
     protected async Task<string> CreateDirectoryAsync()
     {
         PostgresServer other = await server.OtherAsync();
@@ -82,7 +85,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     protected async Task<NpgsqlConnection> ConnectAsync(string connectionString) =>
         await server.ConnectAsync(new NpgsqlConnectionStringBuilder(connectionString).Database!);
 
-    /// <summary>Of all that its peer has stored.</summary>
+    /// <summary>Deletes everything that a peer has stored in the database.</summary>
     protected async Task EmptyDatabaseAsync(string connectionString)
     {
         await using NpgsqlConnection connection = await ConnectAsync(connectionString);
@@ -90,8 +93,8 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         await drop.ExecuteNonQueryAsync();
     }
 
-    /// <param name="options">Of the silo.</param>
-    /// <param name="clustering">As of <see cref="TestSilo.StartAsync"/>.</param>
+    /// <param name="options">The options of the silo.</param>
+    /// <param name="clustering">The clustering database. See <see cref="TestSilo.StartAsync"/>.</param>
     internal async Task<TestSilo> StartAsync(OrleansGroupOptions options, string? clustering = null)
     {
         TestSilo silo = await TestSilo.StartAsync(options, Configure, clustering);
@@ -105,10 +108,15 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         await silo.DisposeAsync();
     }
 
-    /// <summary>Until all silos serve: on a busy machine a call of a grain may wait no longer for the groups to be founded.</summary>
+    /// <summary>
+    /// Waits until all silos are ready. On a busy machine, a grain call could otherwise time out while the groups are
+    /// being bootstrapped.
+    /// </summary>
     protected Task ReadyAsync() => UntilAsync(() => Task.FromResult(_silos.TrueForAll(silo => silo.Groups.IsReady)), "all silos are ready");
 
-    /// <summary>Asks for something that may be done twice until it is answered: a busy machine may take longer than a request waits.</summary>
+    /// <summary>
+    /// Retries an idempotent request until it receives a response. A request can time out on a busy machine.
+    /// </summary>
     protected async Task<T> AnswerAsync<T>(Func<Task<T>> ask)
     {
         T answer = default!;
@@ -124,15 +132,17 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
 
     protected Task UntilAsync(Func<Task<bool>> holds, string what) => UntilAsync(holds, () => what);
 
-    /// <param name="holds">May end without an answer, as requests do on a busy machine: that is not yet.</param>
-    /// <param name="what">Asked for when it has not come to it.</param>
+    /// <param name="holds">
+    /// The condition. A timeout or an unknown outcome, which can occur on a busy machine, counts as not yet met.
+    /// </param>
+    /// <param name="what">Describes the condition. It is called only if the wait times out.</param>
     protected async Task UntilAsync(Func<Task<bool>> holds, Func<string> what)
     {
         long startedAt = Stopwatch.GetTimestamp();
         while (!await HoldsAsync())
         {
             if (Stopwatch.GetElapsedTime(startedAt) > Patience)
-                Assert.Fail($"It never came to this: {what()}. {string.Join(' ', _silos)}");
+                Assert.Fail($"Timed out waiting for this condition: {what()}. {string.Join(' ', _silos)}");
             await Task.Delay(20);
         }
 

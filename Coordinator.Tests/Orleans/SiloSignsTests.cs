@@ -15,7 +15,10 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Who counts among those whose votes a death needs, as Orleans reckons it from what it is told of the membership table.</summary>
+/// <summary>
+/// Tests which silos Orleans counts as voters for declaring a silo dead, based on the view of the membership table that
+/// it receives.
+/// </summary>
 public sealed class SiloSignsTests
 {
     private static readonly SiloAddress Own = SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 1), 1);
@@ -38,7 +41,7 @@ public sealed class SiloSignsTests
     [InlineData(-60)]
     [InlineData(0)]
     [InlineData(60)]
-    public void A_silo_that_gives_signs_of_life_counts_however_far_its_clock_is_off(int minutes)
+    public void A_silo_that_sends_heartbeats_counts_as_a_voter_regardless_of_clock_skew(int minutes)
     {
         _stamp = Now.AddMinutes(minutes);
         for (int sign = 0; sign < 20; sign++)
@@ -52,7 +55,7 @@ public sealed class SiloSignsTests
     [Theory]
     [InlineData(0)]
     [InlineData(60)]
-    public void One_that_gives_none_stops_to_count_after_35_seconds(int minutes)
+    public void A_silo_without_heartbeats_stops_counting_as_a_voter_after_35_seconds(int minutes)
     {
         _stamp = Now.AddMinutes(minutes);
         TimeSpan counted = TimeSpan.Zero;
@@ -63,7 +66,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public void One_that_is_said_to_be_gone_for_hours_has_ten_seconds_to_show_that_it_lives()
+    public void A_silo_whose_last_heartbeat_appears_hours_old_has_ten_seconds_to_send_another()
     {
         _stamp = Now.AddHours(-3);
         Assert.True(Counts());
@@ -78,7 +81,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public void While_the_table_was_not_read_nobody_was_silent()
+    public void Time_in_which_the_table_was_not_read_does_not_count_as_missed_heartbeats()
     {
         Assert.True(Counts());
         _time.Pass(TimeSpan.FromHours(1));
@@ -86,7 +89,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public void A_vote_from_the_future_ends_in_time()
+    public void A_vote_with_a_future_timestamp_ages_from_when_it_was_first_read()
     {
         MembershipEntry entry = Entry();
         entry.SuspectTimes = [Tuple.Create(Own, Now.AddHours(1))];
@@ -97,10 +100,10 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task Votes_that_a_wrong_clock_kept_apart_leave_the_death_to_the_next_vote()
+    public async Task Votes_separated_by_clock_skew_defer_the_death_declaration_to_the_next_vote()
     {
         MembershipEntry entry = Entry();
-        // The second one's clock is an hour ahead: there the first vote was an old one.
+        // The clock of the second voter is an hour ahead, so that silo considered the first vote expired.
         entry.SuspectTimes = [Tuple.Create(Own, Now), Tuple.Create(SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 3), 1), Now.AddHours(1))];
         using IHost host = Build(silo =>
         {
@@ -108,12 +111,12 @@ public sealed class SiloSignsTests
             silo.Services.AddSingleton(StoredTable.Of(entry));
         });
         MembershipTableData told = await host.Services.GetRequiredService<IMembershipTable>().ReadAllAsync(CancellationToken.None);
-        // Orleans ends a silo that finds the two votes that a death needs, and no death.
+        // Orleans terminates a silo that finds the two required votes on an entry that is not marked dead.
         Assert.Single(told.Members[0].Item1.SuspectTimes!);
     }
 
     [Fact]
-    public void What_is_written_back_is_what_was_stored()
+    public void An_entry_is_written_back_with_its_original_stored_values()
     {
         _stamp = Now.AddHours(1);
         MembershipEntry stored = Entry();
@@ -127,7 +130,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task A_process_on_this_machine_is_known_to_have_ended()
+    public async Task The_exit_of_a_silo_process_on_the_same_machine_is_detected()
     {
         using Process process = Process.Start("sleep", "60");
         MembershipEntry stored = Entry();
@@ -142,7 +145,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task A_death_is_told_once_however_often_it_is_declared()
+    public async Task A_silo_death_is_logged_once_even_if_it_is_declared_repeatedly()
     {
         using Process process = Process.Start("sleep", "60");
         MembershipEntry stored = Entry();
@@ -158,26 +161,26 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task A_silo_elsewhere_that_refuses_connections_is_not_declared_dead_by_one_alone()
+    public async Task A_single_silo_does_not_declare_a_remote_silo_dead_because_connections_to_it_fail()
     {
         MembershipEntry stored = Entry();
         stored.HostName = "host 0123456789ABCDEF.1.2";
         Take(stored);
         Events log = new();
         SiloDeaths deaths = new(_signs, others: null!, DispatchProxy.Create<IClusterMembershipService, Evicting>(), TimeProvider.System, log);
-        // There is nobody else to ask whether a firewall refuses them.
+        // No other silo is available to confirm that the cause is not a firewall.
         await deaths.DeclareAsync(Other, [Other], CancellationToken.None);
         Assert.Empty(log.Ids);
     }
 
     [Fact]
-    public void Orleans_reads_the_applications_table_that_way()
+    public void The_membership_table_of_the_application_is_wrapped_in_ObservedMembershipTable()
     {
         using IHost host = Build(_ => { });
         Assert.IsType<ObservedMembershipTable>(host.Services.GetRequiredService<IMembershipTable>());
     }
 
-    /// <summary>A silo that is never started.</summary>
+    /// <summary>Builds a silo host that is never started.</summary>
     private static IHost Build(Action<ISiloBuilder> configure)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
@@ -203,7 +206,10 @@ public sealed class SiloSignsTests
     private MembershipEntry Take(MembershipEntry stored) => _signs.Take(
         new MembershipTableData([Tuple.Create(stored, "1")], new TableVersion(1, "1")), isWhole: true).Members[0].Item1;
 
-    /// <summary>Orleans' own rule: the later one of both times, against the own clock.</summary>
+    /// <summary>
+    /// Applies the Orleans rule, which compares the later of <c>StartTime</c> and <c>IAmAliveTime</c> with the local
+    /// clock.
+    /// </summary>
     private bool Counts()
     {
         MembershipEntry told = Take(Entry());
@@ -212,7 +218,9 @@ public sealed class SiloSignsTests
         return Now - last <= options.IAmAliveTablePublishTimeout * options.NumMissedTableIAmAliveLimit;
     }
 
-    /// <summary>Says so as Orleans does: before the membership table is written.</summary>
+    /// <summary>
+    /// A membership service that reports success as Orleans does, before the membership table is written.
+    /// </summary>
     public class Evicting : DispatchProxy
     {
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => Task.FromResult(true);
@@ -230,7 +238,7 @@ public sealed class SiloSignsTests
             Ids.Add(eventId.Id);
     }
 
-    /// <summary>A membership table that can only be read.</summary>
+    /// <summary>A read-only membership table.</summary>
     public class StoredTable : DispatchProxy
     {
         private MembershipTableData? _stored;

@@ -4,13 +4,13 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Four silos and three peers: one silo has none.</summary>
+/// <summary>Tests a cluster of four silos and three peers, in which one silo hosts no peer.</summary>
 public sealed class SiloWithoutPeerTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 4;
 
     [Fact]
-    public async Task A_silo_without_a_peer_serves_all_whoever_leads_watches_too()
+    public async Task A_silo_without_a_peer_serves_requests_and_watches_under_every_leader()
     {
         await UntilAsync(
             () => Task.FromResult(Running.Count(silo => silo.Group.Peers.Count == 1) == 3 && Running.All(silo => silo.Group.AllRun)),
@@ -32,7 +32,9 @@ public sealed class SiloWithoutPeerTests(PostgresServer server) : SiloScenario(s
         Assert.Empty(without.Group.Peers);
     }
 
-    /// <summary>With what was there before it is larger than what one silo answers another.</summary>
+    /// <summary>
+    /// Watches a revision that, including its previous values, exceeds the maximum size of a response between silos.
+    /// </summary>
     private static async Task LargeRevisionAsync(CoordinatorClient client, CancellationToken stopping)
     {
         const int Keys = 12;

@@ -6,10 +6,10 @@ using Orleans.Runtime.Placement;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A grain of somebody's application that uses Coordinator in its calls.</summary>
+/// <summary>An application grain that uses Coordinator in its methods.</summary>
 public interface IOrderGrain : IGrainWithStringKey
 {
-    [ResponseTimeout("00:01:00")] // The others have the lock first.
+    [ResponseTimeout("00:01:00")] // Other grains might hold the lock first.
     Task<long> AddUnderLockAsync(string key);
 
     [ResponseTimeout("00:01:00")]
@@ -47,13 +47,15 @@ public sealed class OrderGrain : Grain, IOrderGrain
     }
 }
 
-/// <summary>A grain that is to be the only one that writes.</summary>
+/// <summary>A grain that must be the only writer of its state.</summary>
 public interface IAccountGrain : IGrainWithStringKey
 {
-    [ResponseTimeout("00:01:00")] // It takes a lock first, which the activation before may still have.
+    [ResponseTimeout("00:01:00")] // The grain first acquires a lock, which the previous activation might still hold.
     Task<(long Token, long Balance)> DepositAsync(long amount);
 
-    /// <summary>Of an activation that has read again what is stored, and lost its lock since, and hasn't heard of that.</summary>
+    /// <summary>
+    /// Deposits from an activation that has reread its stored state and then lost its lock without being notified yet.
+    /// </summary>
     [ResponseTimeout("00:01:00")]
     Task DepositLateAsync(long amount);
 
@@ -76,7 +78,7 @@ public sealed class AccountGrain(
     public async Task<(long Token, long Balance)> DepositAsync(long amount)
     {
         Task written = WriteAsync(account, account.State.Value + amount);
-        // As another call sees it that comes in between, where the grain lets one in.
+        // Reads the balance as an interleaved call on a reentrant grain would see it.
         long balance = account.State.Value;
         await written;
         return (FencingToken, balance);
@@ -107,7 +109,7 @@ public sealed class AccountGrain(
     public Task<SiloAddress> WhereAsync() => Task.FromResult(GrainContext.Address.SiloAddress!);
 }
 
-/// <summary>The same with the state that Orleans' base class has.</summary>
+/// <summary>A variant of <see cref="IAccountGrain"/> that uses the state of the Orleans base class.</summary>
 public interface IPurseGrain : IAccountGrain;
 
 public sealed class PurseGrain : FencedGrain<long>, IPurseGrain
@@ -115,7 +117,7 @@ public sealed class PurseGrain : FencedGrain<long>, IPurseGrain
     public async Task<(long Token, long Balance)> DepositAsync(long amount)
     {
         Task written = WriteAsync(State.Value + amount);
-        // As another call sees it that comes in between, where the grain lets one in.
+        // Reads the balance as an interleaved call on a reentrant grain would see it.
         long balance = State.Value;
         await written;
         return (FencingToken, balance);

@@ -10,7 +10,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>A silo of somebody's application, in this process, with Coordinator added to it.</summary>
+/// <summary>An in-process application silo with Coordinator added.</summary>
 internal sealed class TestSilo : IAsyncDisposable
 {
     private readonly IHost _host;
@@ -27,12 +27,15 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public OrleansGroups Groups => _host.Services.GetRequiredService<OrleansGroups>();
 
-    /// <summary>The first.</summary>
+    /// <summary>Gets the first group.</summary>
     public OrleansGroup Group => Groups.Groups[0];
 
     public T Get<T>() where T : notnull => _host.Services.GetRequiredService<T>();
 
-    /// <param name="clustering">The database in which the application's silos find each other; null: the one of the options.</param>
+    /// <param name="clustering">
+    /// The connection string of the Orleans clustering database, or <see langword="null"/> to use the connection string
+    /// in <paramref name="options"/>.
+    /// </param>
     public static async Task<TestSilo> StartAsync(
         OrleansGroupOptions options, Action<ISiloBuilder>? configure = null, string? clustering = null)
     {
@@ -55,7 +58,7 @@ internal sealed class TestSilo : IAsyncDisposable
                 storage.Invariant = OrleansTables.Invariant;
                 storage.ConnectionString = tables;
             });
-            // Orleans' own ends the process, which is that of the tests.
+            // The default Orleans handler would terminate the test process.
             silo.Services.AddSingleton<IFatalErrorHandler, NoEnd>();
             silo.UseCoordinatorMembership();
             silo.UseCoordinator(options);
@@ -66,13 +69,13 @@ internal sealed class TestSilo : IAsyncDisposable
         return new TestSilo(host, gatewayPort);
     }
 
-    /// <summary>How its peers are.</summary>
+    /// <summary>Describes the status of the silo's peers.</summary>
     public override string ToString()
     {
         IEnumerable<string> peers = Groups.Groups.SelectMany(group => group.HostedPeers).Select(hosted => hosted.Loop is { Status: var status }
             ? $"{hosted.Key} is {status.Service} as {status.Role} of {status.Leader.Value}, term {status.Term.Value}. {status.Detail}"
-            : $"{hosted.Key} doesn't run yet.");
-        IEnumerable<string> tombstones = Groups.Tombstones.Standing().Select(key => $"{key} rests for {Groups.Tombstones.LeftOf(key)}.");
+            : $"{hosted.Key} is not running yet.");
+        IEnumerable<string> tombstones = Groups.Tombstones.Standing().Select(key => $"{key} has a tombstone for another {Groups.Tombstones.LeftOf(key)}.");
         return string.Join(' ', [$"Silo {Groups.Address}, ready: {Groups.IsReady}.", .. peers, .. tombstones]);
     }
 

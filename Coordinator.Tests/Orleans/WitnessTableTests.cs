@@ -10,18 +10,20 @@ using Npgsql;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>The table beside the grain directory in which silos note how far their peers' storage has come.</summary>
+/// <summary>
+/// Tests the table in the grain directory database in which silos store the durability markers of their peers.
+/// </summary>
 public sealed class WitnessTableTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly Guid StorageId = Guid.NewGuid();
 
-    /// <summary>Of another server than the table's.</summary>
+    /// <summary>A position on a different PostgreSQL server than the one that hosts the table.</summary>
     private static readonly DatabaseMoment Elsewhere = new(-5, 3, 1L << 40);
 
     private readonly ConcurrentDictionary<int, int> _events = [];
 
     [Fact]
-    public async Task What_was_written_last_is_read_until_it_is_deleted()
+    public async Task The_last_written_marker_is_returned_until_it_is_deleted()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId);
@@ -38,7 +40,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task Whoever_writes_late_changes_nothing()
+    public async Task A_stale_write_does_not_change_the_marker()
     {
         await using WitnessTable silo = await OpenTableAsync();
         await using WitnessTable believedDead = await OpenTableAsync();
@@ -46,7 +48,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
         await late.PrepareAsync(Elsewhere, CancellationToken.None);
         Assert.Equal(Known(0, 0), await ReadAsync(row));
         await WriteAsync(row, Known(9, 5));
-        // The last two are of a database that went back.
+        // The last two markers come from a database that was rolled back.
         foreach (StorageWitness earlier in (StorageWitness[])[Known(8, 5), Known(9, 4), Known(8, 100), Known(100, 4)])
             Assert.Equal(Known(9, 5).Mark, await WriteAsync(late, earlier));
         await late.PrepareAsync(Elsewhere, CancellationToken.None);
@@ -56,7 +58,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task A_verdict_stays_whoever_writes_after_it_and_counts_however_late_it_comes()
+    public async Task The_first_verdict_survives_later_writes_and_is_recorded_even_by_a_stale_write()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId), other = table.Of(Key(2), StorageId);
@@ -71,7 +73,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task What_is_known_of_a_peers_earlier_storage_and_of_other_groups_is_apart()
+    public async Task Markers_of_earlier_storage_and_of_other_groups_are_independent()
     {
         await using WitnessTable table = await OpenTableAsync();
         var former = Guid.NewGuid();
@@ -86,7 +88,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task Every_changed_column_is_noticed_and_the_row_makes_way_for_the_next_one()
+    public async Task Corruption_of_any_column_is_detected_and_the_corrupt_row_is_removed()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId);
@@ -104,7 +106,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task Many_peers_share_statements_and_two_connections()
+    public async Task Requests_of_many_peers_are_batched_over_two_connections()
     {
         await using WitnessTable table = await OpenTableAsync();
         await using NpgsqlConnection locker = await Server.ConnectAsync(Database);
@@ -124,7 +126,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task One_peer_twice_in_what_waits_is_written_twice()
+    public async Task Multiple_queued_writes_for_one_peer_are_all_applied()
     {
         await using WitnessTable table = await OpenTableAsync();
         await Task.WhenAll(Enumerable.Range(1, 20).Select(write => WriteAsync(table.Of(Key(1), StorageId), Known(1, write)))).WaitAsync(Patience);
@@ -132,7 +134,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task A_database_that_is_away_is_waited_for_and_no_longer_than_the_peer_is_there()
+    public async Task Requests_wait_for_an_unavailable_database_until_they_are_canceled()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId), given = table.Of(Key(2), StorageId);
@@ -152,7 +154,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task For_storage_on_its_own_server_the_table_vouches_in_no_case_and_accuses_all_the_same()
+    public async Task A_marker_on_the_same_server_as_the_storage_never_proves_durability_but_keeps_its_verdict()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId);
@@ -162,7 +164,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
         Assert.Equal(Known(9, 5, "why") with { Moment = default }, stored);
         Assert.False(here.Continues(stored.Moment));
         Assert.True(_events.ContainsKey(3117));
-        // Nor when the database has come here later.
+        // The same applies if the peer's database was moved to this server later.
         var moved = new StorageWitness(new StorageMark(StorageId, 10, 1), Elsewhere with { System = here.System });
         await WitnessStatements.WriteAsync(Admin, [(Key(2), moved)]);
         Assert.Equal(moved with { Moment = default }, await ReadAsync(table.Of(Key(2), StorageId)));

@@ -6,10 +6,12 @@ using Npgsql;
 
 namespace Coordinator.Tests.PackageRuns;
 
-/// <summary>Orders in PostgreSQL, each guarded by a lock, in one of the three ways that the manual shows.</summary>
+/// <summary>
+/// Orders in PostgreSQL, each guarded by a lock in one of the three ways that the documentation shows.
+/// </summary>
 internal sealed class GuardedOrders(string connectionString) : IAsyncDisposable
 {
-    public static readonly string[] Guards = ["Npgsql", "Entity Framework Core", "a column of the user's own"];
+    public static readonly string[] Guards = ["Npgsql", "Entity Framework Core", "a user-defined column"];
 
     private readonly NpgsqlDataSource _source = NpgsqlDataSource.Create(connectionString);
     private readonly DbContextOptions<Shop> _shop = new DbContextOptionsBuilder<Shop>().UseNpgsql(connectionString).UseFences().Options;
@@ -27,7 +29,7 @@ internal sealed class GuardedOrders(string connectionString) : IAsyncDisposable
         await create.ExecuteNonQueryAsync();
     }
 
-    /// <returns>False: the guard has refused the token.</returns>
+    /// <returns><see langword="false"/> if the guard rejected the fencing token.</returns>
     public async Task<bool> WriteAsync(int id, LockHandle held, string state)
     {
         try

@@ -11,10 +11,10 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// Five processes with a service that runs on one of them, and the one that leads killed, paused and stopped again and again: PostgreSQL
-/// never accepts the writes of two leaders side by side, and the next one is there in time. COORDINATOR_LEADER_RUN is how often each
-/// is done (scripts/package-runs).
+/// Runs a leader service in five processes and repeatedly kills, pauses and stops the leader. Checks that PostgreSQL
+/// never accepts interleaved writes from two leaders, and that the next leader takes over in time.
 /// </summary>
+/// <remarks>COORDINATOR_LEADER_RUN sets the number of repetitions of each signal (scripts/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -57,7 +57,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
     }
 
     [LongRunFact("COORDINATOR_LEADER_RUN", "scripts/package-runs leader")]
-    public async Task Two_leaders_writes_are_never_accepted_side_by_side_and_the_next_one_leads_in_time()
+    public async Task Writes_of_two_leaders_never_interleave_and_the_next_leader_takes_over_in_time()
     {
         int times = RunSize.Of("COORDINATOR_LEADER_RUN", 20);
         await using SiloProcess silo = SiloProcess.Start(_home);
@@ -84,7 +84,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
                 Event next = Next("leads");
                 Assert.True(next.Token > leads.Token && next.Pid != leads.Pid, $"{next} after {leads}");
                 seconds.Add(Stopwatch.GetElapsedTime(endedAt, next.At).TotalSeconds);
-                // The former one wakes up while the next one writes.
+                // The former leader resumes while the new leader is writing.
                 await UntilAcceptedAsync(next.Token);
                 if (signal == UnixSignal.Stop)
                     UnixSignals.Send(leads.Pid, UnixSignal.Continue);
@@ -94,8 +94,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
             }
             seconds.Sort();
             output.WriteLine(
-                $"leader: {times} times {name}: the next one led after {seconds[seconds.Count / 2]:F2} s (median), {seconds[^1]:F2} s (worst); "
-                + $"promised are {promised.TotalSeconds:F0} s");
+                $"leader: {times} times {name}: the next leader took over after {seconds[seconds.Count / 2]:F2} s (median), {seconds[^1]:F2} s (worst); the limit is {promised.TotalSeconds:F0} s");
             if (seconds[^1] >= promised.TotalSeconds)
                 late.Add($"{name}: {seconds[^1]:F2} s");
         }
@@ -124,12 +123,12 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
         await StartWorkerAsync();
     }
 
-    /// <summary>The next event of the kind; the others are counted.</summary>
+    /// <summary>Returns the next event of the given kind. Events of other kinds are only counted.</summary>
     private Event Next(string kind)
     {
         while (true)
         {
-            Assert.True(_events.TryTake(out Event? one, Patience), $"There was no \"{kind}\" within {Patience}.");
+            Assert.True(_events.TryTake(out Event? one, Patience), $"No \"{kind}\" event occurred within {Patience}.");
             _seen[one.Kind] = _seen.GetValueOrDefault(one.Kind) + 1;
             if (one.Kind == kind)
                 return one;
@@ -152,8 +151,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
         while (_events.TryTake(out Event? one))
             _seen[one.Kind] = _seen.GetValueOrDefault(one.Kind) + 1;
         output.WriteLine(
-            $"leader: {accepted} writes of {await QueryAsync("SELECT count(DISTINCT token) FROM accepted")} leaders accepted, {stale} of a former one after the next one's; "
-            + $"the fence refused {_seen.GetValueOrDefault("refused")} former leaders, and {_seen.GetValueOrDefault("ended")} transactions were ended that a paused one had open");
+            $"leader: {accepted} writes of {await QueryAsync("SELECT count(DISTINCT token) FROM accepted")} leaders accepted, {stale} from a former leader after a write of its successor; " + $"the fence rejected {_seen.GetValueOrDefault("refused")} former leaders, and {_seen.GetValueOrDefault("ended")} open transactions of paused leaders were terminated");
         Assert.Equal((0, 0), (stale, shared));
     }
 

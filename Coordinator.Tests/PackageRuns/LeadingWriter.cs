@@ -11,8 +11,8 @@ using Npgsql;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// A worker process with a service that runs on one instance, and writes to PostgreSQL behind the fence all the time. It never looks
-/// whether it still leads before it writes: only the fence stops it.
+/// A worker process with a leader service that continuously makes fenced writes to PostgreSQL. The service never checks
+/// its leadership before a write, so only the fence stops it.
 /// </summary>
 internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroundService
 {
@@ -20,8 +20,8 @@ internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroun
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The numbers of accepted writes are drawn behind the fence, whose row stays locked until the transaction ends: so they are in the
-    /// order in which the writes were accepted.
+    /// The table of accepted writes. Each number is generated after the fence check, and the fence row stays locked
+    /// until the transaction ends. The numbers therefore follow the order in which the writes were accepted.
     /// </summary>
     public const string Table =
         "CREATE TABLE accepted (number bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, token bigint NOT NULL, worker int NOT NULL)";
@@ -39,7 +39,8 @@ internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroun
             options.Endpoints.Add(silo);
             options.SessionTtl = Ttl;
         });
-        // A process that is paused in the middle of a transaction keeps the fence's row: PostgreSQL ends that.
+        // A process that is paused during a transaction keeps the fence row locked. The timeout makes PostgreSQL
+        // terminate that transaction.
         builder.Services.AddSingleton(NpgsqlDataSource.Create(connectionString + ";Options=-c idle_in_transaction_session_timeout=1000"));
         builder.Services.AddLeaderService<LeadingWriter>(Name);
         using IHost host = builder.Build();
@@ -57,7 +58,7 @@ internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroun
             {
                 await WriteAsync(leadership.FencingToken, leadership.Floor);
                 stoppingToken.ThrowIfCancellationRequested();
-                // Whoever is paused here writes when he wakes up, without another look.
+                // A process that is paused here writes when it resumes, without checking its leadership again.
                 await Task.Delay(Pause, CancellationToken.None);
             }
             catch (FenceRefusedException)
@@ -67,7 +68,8 @@ internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroun
             }
             catch (NpgsqlException)
             {
-                // The transaction was ended while this process stood still: it tries again, whoever leads by now.
+                // PostgreSQL terminated the transaction while this process was paused. The process retries even if it
+                // is no longer the leader.
                 Console.Out.WriteLine($"ended {leadership.FencingToken}");
             }
         }

@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace Coordinator.Tests.PackageRuns;
 
-/// <summary>What users build of the packages, as processes that can be killed and paused.</summary>
+/// <summary>Sample applications built on the packages. They run as processes that tests can kill and pause.</summary>
 internal static class PackagePrograms
 {
-    /// <returns>False: there is no program of that name.</returns>
+    /// <returns><see langword="false"/> if no program has that name.</returns>
     public static bool TryRun(string program, string[] args)
     {
         switch ((program, args))

@@ -5,8 +5,8 @@ using Coordinator.Tests.Fences;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// A process that holds thousands of locks, and is paused until others have them. Then it writes as if nothing had been: whoever was
-/// paused after his last look at the lock does just that.
+/// A process that holds thousands of locks and is paused until another process has acquired them. It then writes as if
+/// it still held them, as any holder does that is paused after it last checked its lock.
 /// </summary>
 internal static class PausedHolders
 {
@@ -30,7 +30,10 @@ internal static class PausedHolders
         Console.Out.WriteLine($"refused {string.Join(' ', refused)}");
     }
 
-    /// <summary>All locks, in the order of their orders; who has them now is waited for.</summary>
+    /// <summary>
+    /// Acquires the locks of all orders, waiting for their current holders. The handles are returned in order ID
+    /// sequence.
+    /// </summary>
     public static async Task<LockHandle[]> AcquireAsync(string silo, int count)
     {
         CoordinatorClient[] clients = [.. Enumerable.Range(0, (count + HoldersOfClient - 1) / HoldersOfClient).Select(_ =>
@@ -39,10 +42,12 @@ internal static class PausedHolders
             clients[id / HoldersOfClient].Locks.AcquireAsync(GuardedOrders.LockOf(id), Timeout.InfiniteTimeSpan)));
     }
 
-    /// <param name="tell">Which guard, and whether it has accepted the write.</param>
+    /// <param name="tell">
+    /// A callback that receives the index of the guard and whether the guard accepted the write.
+    /// </param>
     public static Task WriteAllAsync(GuardedOrders orders, LockHandle[] held, string state, Action<int, bool> tell) => Parallel.ForEachAsync(
         Enumerable.Range(0, held.Length), new ParallelOptions { MaxDegreeOfParallelism = Writers },
         async (id, _) => tell(
-            // It believes that it holds the lock, whatever its client knows by now.
+            // The writer assumes that it holds the lock, even if its client has already detected the loss.
             id % GuardedOrders.Guards.Length, await orders.WriteAsync(id, new HeldLock(held[id].FencingToken, held[id].Name), state)));
 }

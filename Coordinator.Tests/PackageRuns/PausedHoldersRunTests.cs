@@ -7,16 +7,17 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// Thousands of holders that are paused past their time to live, and write when others have their locks: no guard accepts any of it.
-/// COORDINATOR_HOLDERS_RUN says how many (scripts/package-runs).
+/// Pauses thousands of lock holders for longer than their TTL and lets them write after their locks have new holders.
+/// Checks that no guard accepts any of these writes.
 /// </summary>
+/// <remarks>COORDINATOR_HOLDERS_RUN sets the number of holders (scripts/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class PausedHoldersRunTests(ITestOutputHelper output)
 {
     [LongRunFact("COORDINATOR_HOLDERS_RUN", "scripts/package-runs holders")]
-    public async Task No_guard_accepts_a_write_of_a_holder_that_was_paused()
+    public async Task No_guard_accepts_a_write_from_a_holder_that_was_paused_past_its_TTL()
     {
         int count = RunSize.Of("COORDINATOR_HOLDERS_RUN", 10_000);
         PostgresServer server = new();
@@ -41,7 +42,7 @@ public sealed class PausedHoldersRunTests(ITestOutputHelper output)
             UnixSignals.Send(paused.Pid, UnixSignal.Continue);
             string[] stale = (await paused.ReadAsync("accepted ")).Split(' ')[1..], refused = (await paused.ReadAsync("refused ")).Split(' ')[1..];
             for (int guard = 0; guard < GuardedOrders.Guards.Length; guard++)
-                output.WriteLine($"holders: {GuardedOrders.Guards[guard]}: {refused[guard]} writes of paused holders refused, {stale[guard]} accepted");
+                output.WriteLine($"holders: {GuardedOrders.Guards[guard]}: {refused[guard]} writes of paused holders rejected, {stale[guard]} accepted");
             Assert.All(stale, one => Assert.Equal("0", one));
             Assert.Equal(count, await orders.CountAsync("next"));
         }

@@ -9,8 +9,8 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// An application that reads a setting through <see cref="IOptionsMonitor{TOptions}"/>, as a process of its own. It says the value at
-/// its start, whenever it changes, with the moment, and for each line that it reads.
+/// An application that runs as a separate process and reads a setting through <see cref="IOptionsMonitor{TOptions}"/>.
+/// It prints the value at startup, on each change (with a timestamp), and for each line of standard input.
 /// </summary>
 internal static class SettingsFollower
 {
@@ -24,7 +24,7 @@ internal static class SettingsFollower
 
     public static void Run(string silo, string copyFile, TimeSpan startTimeout)
     {
-        // Without the appsettings.json of the silo, which the build puts beside the tests.
+        // The empty builder ignores the server's appsettings.json, which the build copies to the test directory.
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create<string, string?>("Coordinator:Endpoints", silo)]);
         builder.Configuration.AddCoordinator(Prefix, options =>

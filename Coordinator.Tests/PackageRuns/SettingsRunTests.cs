@@ -8,9 +8,11 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// Twenty processes with a setting in their <c>IOptionsMonitor</c>: a change is there within a second, an outage takes nothing away, and
-/// they start without the service from their copies. COORDINATOR_SETTINGS_RUN is the number of changes (scripts/package-runs).
+/// Runs twenty processes that read a setting through <c>IOptionsMonitor</c>. Checks that a change arrives within a
+/// second, that values survive an outage, and that the processes start from their local copies while the service is
+/// down.
 /// </summary>
+/// <remarks>COORDINATOR_SETTINGS_RUN sets the number of changes (scripts/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -30,7 +32,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
     }
 
     [LongRunFact("COORDINATOR_SETTINGS_RUN", "scripts/package-runs settings")]
-    public async Task A_change_is_everywhere_within_a_second_and_an_outage_takes_nothing_away()
+    public async Task A_change_reaches_all_processes_within_a_second_and_values_survive_an_outage()
     {
         int changes = RunSize.Of("COORDINATOR_SETTINGS_RUN", 50);
         using SiloHome home = new();
@@ -47,8 +49,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
                 seconds.AddRange(await ChangeAsync(client, change));
             seconds.Sort();
             output.WriteLine(
-                $"settings: {changes} changes in {Processes} processes: there after {seconds[seconds.Count / 2] * 1000:F0} ms (median), "
-                + $"{seconds[^1] * 1000:F0} ms (worst of {seconds.Count})");
+                $"settings: {changes} changes in {Processes} processes: received after {seconds[seconds.Count / 2] * 1000:F0} ms (median), {seconds[^1] * 1000:F0} ms (worst of {seconds.Count})");
 
             await silo.StopAsync();
             await Task.Delay(Outage);
@@ -57,7 +58,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             silo = SiloProcess.Start(home);
             await silo.ReadyAsync();
             List<double> caughtUp = await ChangeAsync(client, changes + 1);
-            output.WriteLine($"settings: the service was away for {Outage.TotalSeconds} s: all kept their values; the next change was everywhere after {caughtUp.Max():F1} s");
+            output.WriteLine($"settings: the service was unavailable for {Outage.TotalSeconds} s; all processes kept their values and received the next change within {caughtUp.Max():F1} s");
 
             await silo.StopAsync();
             foreach (UserProcess follower in _followers)
@@ -68,8 +69,8 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             silo = SiloProcess.Start(home);
             await silo.ReadyAsync();
             caughtUp = await ChangeAsync(client, changes + 2);
-            output.WriteLine($"settings: {Processes} processes started from their copies; with the service back, a change was everywhere after {caughtUp.Max():F1} s");
-            Assert.True(seconds[^1] < Promised.TotalSeconds, $"A change took {seconds[^1]:F2} s to be everywhere.");
+            output.WriteLine($"settings: {Processes} processes started from their copies; after the service restarted, all received a change within {caughtUp.Max():F1} s");
+            Assert.True(seconds[^1] < Promised.TotalSeconds, $"A change took {seconds[^1]:F2} s to reach all processes.");
         }
         finally
         {
@@ -85,13 +86,15 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             Assert.Equal($"started {expected}", await follower.ReadAsync("started "));
     }
 
-    /// <returns>Seconds from before the write until each process had it.</returns>
+    /// <returns>
+    /// For each process, the seconds from the start of the write until the process received the value.
+    /// </returns>
     private async Task<List<double>> ChangeAsync(CoordinatorClient client, int value)
     {
         long startedAt = Stopwatch.GetTimestamp();
         await client.Configuration.PutAsync(SettingsFollower.Key, $"{value}");
         string[] told = await Task.WhenAll(_followers.Select(follower => follower.ReadAsync($"changed {value} ")));
-        // All processes of a machine have one monotonic clock.
+        // All processes on a machine share one monotonic clock.
         return [.. told.Select(line => Stopwatch.GetElapsedTime(startedAt, long.Parse(line.Split(' ')[2], CultureInfo.InvariantCulture)).TotalSeconds)];
     }
 

@@ -14,19 +14,19 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Rows that somebody has changed by hand, with checksums that match: no checksum tells, only the comparison of the
-/// replicas' states (rule 9).
+/// Tests rows that were edited manually and have valid checksums. Only the comparison of replica states can detect such
+/// an edit (rule 9).
 /// </summary>
 public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private static readonly PeerKey AlteredPeer = new(0, new PeerId(3));
 
     [Fact]
-    public Task A_peer_that_replays_an_altered_entry_quarantines_itself_and_the_others_go_on() =>
+    public Task A_peer_that_replays_an_altered_entry_quarantines_itself_while_the_group_keeps_serving() =>
         RunAsync(new ReplicaOptions(), AlterEntryAsync);
 
     [Fact]
-    public Task A_peer_that_loads_an_altered_snapshot_quarantines_itself_and_the_others_go_on() =>
+    public Task A_peer_that_loads_an_altered_snapshot_quarantines_itself_while_the_group_keeps_serving() =>
         RunAsync(new ReplicaOptions { SnapshotEntries = 30, TailEntries = 0 }, AlterSnapshotAsync);
 
     private async Task RunAsync(ReplicaOptions options, Func<NpgsqlConnection, Task> alterAsync)

@@ -7,7 +7,7 @@ public sealed class ChangedGroupsTests
     private readonly ChangedGroups _changed = new(groups: 3);
 
     [Fact]
-    public void A_group_is_taken_once_however_often_it_was_added_and_again_when_it_is_added_after_that()
+    public void A_group_added_repeatedly_is_taken_once_and_can_be_added_again_afterward()
     {
         _changed.Add(2);
         _changed.Add(0);
@@ -20,7 +20,7 @@ public sealed class ChangedGroupsTests
     }
 
     [Fact]
-    public async Task Who_waits_goes_on_with_the_next_group_that_is_added()
+    public async Task WaitAsync_completes_when_a_group_is_added()
     {
         Task waiting = _changed.WaitAsync(CancellationToken.None);
         Assert.False(waiting.IsCompleted);
@@ -29,9 +29,12 @@ public sealed class ChangedGroupsTests
         Assert.Equal([1], Take());
     }
 
-    /// <summary>Whatever was counted up before it was added is seen by whoever takes it, or by a later take.</summary>
+    /// <summary>
+    /// A counter value that is written before its group is added is visible to the consumer that takes the group, or to
+    /// a later take.
+    /// </summary>
     [Fact]
-    public async Task Nothing_that_is_added_while_it_is_taken_is_missed()
+    public async Task No_change_is_missed_when_groups_are_added_and_taken_concurrently()
     {
         const int Each = 100_000;
         int[] happened = new int[3], seen = new int[3];
@@ -39,7 +42,7 @@ public sealed class ChangedGroupsTests
         {
             for (int i = 1; i <= Each; i++)
             {
-                // As a loop writes its status: without a fence of its own.
+                // Writes without a full memory barrier, as a peer loop does when it publishes its status.
                 Volatile.Write(ref happened[group], i);
                 _changed.Add(group);
             }

@@ -4,7 +4,7 @@ namespace Coordinator.Tests.Peers;
 
 public sealed class ClockOffsetTests
 {
-    /// <summary>Asked at 10 s, answered at 12 s.</summary>
+    /// <summary>The request is sent at 10 s, and the response arrives at 12 s.</summary>
     [Theory]
     [InlineData(10, 0, false)]
     [InlineData(11.9, 0, false)]
@@ -12,7 +12,7 @@ public sealed class ClockOffsetTests
     [InlineData(14, 2, true)]
     [InlineData(9.5, -0.5, false)]
     [InlineData(7, -3, true)]
-    public void A_slow_answer_is_no_wrong_clock(double told, double offset, bool isAlarming)
+    public void A_slow_response_is_not_mistaken_for_a_clock_offset(double told, double offset, bool isAlarming)
     {
         TimeSpan found = ClockOffset.AtLeast(At(10), At(told), At(12));
         Assert.Equal(TimeSpan.FromSeconds(offset), found);

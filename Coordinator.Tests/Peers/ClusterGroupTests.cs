@@ -11,12 +11,14 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>How silos become a cluster, whatever stops in between; and how a request finds the leader's silo.</summary>
+/// <summary>
+/// Tests how silos bootstrap a cluster, even if some of them stop partway, and how a request reaches the leader's silo.
+/// </summary>
 public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    // Who leads is to stay it while a test looks.
+    // A long election timeout keeps the leader stable during a test.
     private readonly SilosInMemory _silos = new(server) { ElectionTicks = 50 };
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -24,7 +26,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     public async Task DisposeAsync() => await _silos.EndAsync();
 
     [Fact]
-    public async Task Nothing_is_founded_while_a_silo_is_missing_and_one_cluster_when_all_are_there()
+    public async Task Bootstrap_waits_for_all_silos_and_then_creates_one_cluster()
     {
         await _silos.StartAsync("b", "c");
         await NoticeAsync("b", "missing: a");
@@ -35,7 +37,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_silo_that_serves_through_others_has_taken_its_part_only_when_its_own_peer_runs()
+    public async Task A_silo_that_serves_by_forwarding_counts_as_participating_only_when_its_own_peer_runs()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -56,7 +58,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task The_founder_alone_founds_nothing_while_the_last_one_is_missing()
+    public async Task The_bootstrapping_silo_creates_no_cluster_while_the_last_silo_is_missing()
     {
         await _silos.StartAsync("a", "b");
         await NoticeAsync("a", "missing: c");
@@ -68,9 +70,9 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task Who_stopped_before_it_took_its_part_takes_it_after_the_start_that_follows()
+    public async Task A_silo_that_stopped_before_joining_the_new_cluster_joins_after_a_restart()
     {
-        // The founder stores the cluster; nobody else has heard of it when all stop.
+        // The bootstrapping silo stores the cluster. All silos stop before any other silo learns of it.
         _silos.TellOfClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
         Guid founded = await _silos.Joined("a").WaitAsync(Patience);
@@ -84,7 +86,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await _silos.StartAsync("a");
         Assert.Equal(founded, await _silos.Joined("b").WaitAsync(Patience));
         await PutAsync("a", "with two");
-        // The last one hears of it from the one that isn't its founder.
+        // The last silo learns of the cluster from a silo that did not bootstrap it.
         await _silos.StopAsync("a");
         await _silos.StartAsync("c");
         Assert.Equal(founded, await _silos.Joined("c").WaitAsync(Patience));
@@ -92,7 +94,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_founder_that_lost_its_database_before_anybody_heard_founds_again_and_after_that_never()
+    public async Task A_silo_that_lost_its_database_bootstraps_again_only_if_no_other_silo_knows_the_cluster()
     {
         _silos.TellOfClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -114,7 +116,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task Silos_with_different_lists_of_silos_found_nothing()
+    public async Task Silos_with_different_silo_lists_do_not_bootstrap_a_cluster()
     {
         _silos.Configured = silo => silo == "c" ? ["a", "b", "c", "d", "e"] : SilosInMemory.Ids;
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -130,7 +132,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_database_serves_the_silo_and_the_host_that_it_was_made_for()
+    public async Task A_database_can_be_used_only_by_the_silo_and_host_type_that_it_was_created_for()
     {
         var embedded = new SiloGroupOptions
         {
@@ -157,7 +159,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task What_may_have_reached_the_leader_is_not_sent_again_and_what_has_not_is()
+    public async Task A_forwarded_request_is_retried_only_if_it_cannot_have_reached_the_leader()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -174,7 +176,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task What_the_leaders_silo_does_not_know_needs_that_one_to_be_upgraded()
+    public async Task A_request_that_the_leaders_silo_does_not_support_fails_with_MemberNotUpgraded()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -203,7 +205,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_silo_that_knows_no_leader_leaves_an_operators_request_to_the_one_that_forwarded_it()
+    public async Task A_silo_without_a_known_leader_returns_NotLeader_for_a_forwarded_operator_request()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -219,7 +221,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_message_of_a_peer_that_comes_from_another_silo_is_dropped()
+    public async Task A_peer_message_that_arrives_from_the_wrong_silo_is_dropped()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -231,7 +233,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
             0, sender.Id, sender.StorageId, Epoch: 1, receiver.Peer, ReceiverEpoch: 0, new PeerReport(1, 0, 0),
             new Message { Type = MessageType.Heartbeat, From = sender.Id, To = receiver.Peer, Term = later });
         _silos["c"].Received("b", heartbeat);
-        // A round of the loop later it would have been taken in.
+        // If the message had been accepted, the loop would have processed it by the time this write completes.
         await PutAsync("c", "after");
         Assert.True(receiver.Status.Term < later);
         _silos["c"].Received("a", heartbeat);
@@ -241,7 +243,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task Each_silo_tells_its_watchers_and_whoever_listens_for_the_end_of_a_session()
+    public async Task Every_silo_notifies_its_watchers_and_session_end_listeners()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -271,7 +273,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_silo_that_lost_its_peer_tells_its_watchers_through_the_leaders_silo_whoever_leads()
+    public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leaders_silo_across_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -296,7 +298,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
                 moved = await _silos["c"].Gateway.AdministerAsync(
                     new ClusterRequest { TransferLeadership = new TransferLeadership { ToPeerId = leader } }, leaving.Token);
             }
-            // Not while the silo has yet to hear that the other peer runs.
+            // The transfer is rejected until the silo learns that the target peer is running.
             while (moved.Error == ErrorCode.PeerChangeRefused);
             Assert.Equal(ErrorCode.Ok, moved.Error);
             await PutAsync("c", $"{leader} leads");
@@ -305,7 +307,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
             while (pages.Current is { Error: ErrorCode.Ok, Events: [] });
             Assert.Equal([$"{leader} leads"], pages.Current.Events.Select(change => change.Entry.Value.ToStringUtf8()));
         }
-        // It keeps nobody who could be told elsewhere.
+        // Without a leader, the silo ends the watch so that the client can try another silo.
         await _silos.StopAsync("a", "b");
         while (pages.Current.Error == ErrorCode.Ok)
             Assert.True(await pages.MoveNextAsync());
@@ -313,7 +315,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_run_is_started_once_whichever_silo_is_asked_and_followers_hear_of_it_at_any()
+    public async Task A_job_run_starts_once_regardless_of_the_silo_and_observers_on_all_silos_are_notified()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -328,7 +330,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         long putAtMs = known.Jobs[0].DueAfterUnixMs;
         Assert.InRange(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - putAtMs, 0, 600_000);
 
-        // In an hour, which no silo's clock shows; then a moment after it was put.
+        // The first due time is an hour ahead of every silo's clock. The second is just after the job was created.
         Assert.All(await StartAsync(putAtMs + 3_600_000), error => Assert.Equal(ErrorCode.RunNotDue, error));
         while (DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() <= putAtMs)
             await Task.Delay(1);

@@ -8,7 +8,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Three groups on three silos, each with a database of its own.</summary>
+/// <summary>Tests three groups on three silos, each silo with its own database.</summary>
 public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 3;
@@ -27,7 +27,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     public async Task DisposeAsync() => await _silos.EndAsync();
 
     [Fact]
-    public async Task The_leaders_are_on_three_silos_and_again_after_one_has_died_and_come_back()
+    public async Task Leaders_spread_across_three_silos_and_spread_again_after_a_silo_restarts()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -43,7 +43,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task Silos_know_which_of_the_others_encrypt_secret_values_and_with_which_key()
+    public async Task Each_silo_knows_which_other_silos_encrypt_secret_values_and_with_which_key()
     {
         _silos.SecretKey = silo => silo == "b" ? 7u : 0;
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -56,7 +56,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task What_one_silo_warns_of_is_known_to_all()
+    public async Task The_warnings_of_one_silo_are_visible_on_other_silos()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -86,7 +86,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         foreach (GroupGateway gateway in _silos.On("a").Gateways)
             await LedByAsync(gateway, "a");
         events.Clear();
-        // Ten times as long as somebody who may move one would take.
+        // Waits ten times as long as a leader move would take to start.
         await Task.Delay(10 * _silos.SpreadInterval);
         Assert.False(events.ContainsKey(LeaderSpread));
         Assert.All(_silos.On("a").Gateways, gateway => Assert.Equal("a", LeaderOf(gateway)));
@@ -97,7 +97,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task Who_stopped_before_it_took_its_part_takes_it_in_all_groups_after_the_start_that_follows()
+    public async Task A_silo_that_stopped_before_joining_the_new_cluster_joins_all_groups_after_a_restart()
     {
         _silos.TellOfClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -127,7 +127,8 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await _silos.StartAsync("c");
         await _silos.Joined("c").WaitAsync(Patience);
         Assert.All(_silos.On("c").Groups, group => Assert.Empty(group.Peers));
-        // All groups at the same time: one of them makes the database take part in the cluster.
+        // Replaces the peers of all groups concurrently. One of the replacements registers the database with the
+        // cluster.
         await Task.WhenAll(Enumerable.Range(0, Groups).Select(ReplaceAsync)).WaitAsync(Patience);
         await UntilAsync(() => _silos.On("a").Gateways.All(gateway => gateway.GetStatus() is { VotersCaughtUp: 3, Peers.Count: 3 }));
         await _silos.StopAsync("c");
@@ -137,7 +138,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task Silos_with_different_numbers_of_groups_found_nothing_and_say_why()
+    public async Task Silos_with_different_group_counts_do_not_bootstrap_and_report_the_reason()
     {
         _silos.Groups = silo => silo == "c" ? 4 : Groups;
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -146,7 +147,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task A_silo_with_another_number_of_groups_than_its_cluster_has_does_not_start()
+    public async Task A_silo_whose_group_count_differs_from_its_cluster_does_not_start()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -155,7 +156,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
         Assert.Contains("founded with 3 groups", refused.Message, StringComparison.Ordinal);
 
-        // Nor with an empty database, when it hears from the others.
+        // With an empty database, the silo also fails as soon as it learns of the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
         await _silos.StartAsync("c");
         refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.Joined("c").WaitAsync(Patience));
@@ -163,7 +164,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task A_request_for_a_group_that_is_not_there_is_refused_by_another_silo()
+    public async Task A_forwarded_request_for_a_nonexistent_group_is_rejected()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -197,11 +198,11 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         return Assert.Single(joined.Distinct());
     }
 
-    /// <summary>As the silo sees it: each silo leads one group.</summary>
+    /// <summary>Waits until <paramref name="silo"/> sees that each silo leads one group.</summary>
     private Task SpreadAsync(string silo) => UntilAsync(
         () => _silos.On(silo).Gateways.Select(LeaderOf).Distinct().Count(leader => leader is not null) == 3);
 
-    /// <summary>Null: none is known.</summary>
+    /// <summary>Returns the leader's silo, or <see langword="null"/> if no leader is known.</summary>
     private static string? LeaderOf(GroupGateway gateway)
     {
         GroupStatus status = gateway.GetStatus();

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>A group of three silos that falls asleep, each silo on a database of its own.</summary>
+/// <summary>Tests the quiescence of a group on three silos, each with its own database.</summary>
 public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -23,7 +23,7 @@ public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<Post
     public async Task DisposeAsync() => await _silos.EndAsync();
 
     [Fact]
-    public async Task The_loss_of_the_link_to_the_leaders_silo_wakes_the_others()
+    public async Task Losing_the_link_to_the_leaders_silo_wakes_the_followers()
     {
         await PutAsync("a", "before");
         await SleepAsync(SilosInMemory.Ids);
@@ -36,7 +36,7 @@ public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<Post
     }
 
     [Fact]
-    public async Task A_silo_that_comes_back_wakes_the_others_and_they_fall_asleep_together()
+    public async Task A_restarted_silo_wakes_the_other_peers_and_all_become_idle_again()
     {
         await SleepAsync(SilosInMemory.Ids);
         string follower = SilosInMemory.Ids.First(silo => PeerOf(silo).Status.Role == RaftState.Follower);

@@ -3,10 +3,13 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>What the status says of the faults that are survived.</summary>
+/// <summary>Tests the fault tolerance that the status reports.</summary>
 public sealed class DurabilityTests
 {
-    /// <param name="servers">Of peers 1, 2, … in order; a dash: it does not run, or nobody tells.</param>
+    /// <param name="servers">
+    /// The PostgreSQL servers of peers 1, 2 and so on. A dash means that the peer is not running or that its server is
+    /// unknown.
+    /// </param>
     [Theory]
     [InlineData("A", 0, "the only voter stores in one PostgreSQL server")]
     [InlineData("A A A", 0, "all three voters store in one PostgreSQL server; if it goes back in time, only the file")]
@@ -20,7 +23,7 @@ public sealed class DurabilityTests
     [InlineData("A A B B C", 1, "peers 1, 2 store in one PostgreSQL server; peers 3, 4 store in one PostgreSQL server")]
     [InlineData("A A A B C", 0, "peers 1, 2, 3 store in one")]
     [InlineData("A B C D -", 1, "4 of 5 voters run; each voter")]
-    public void Servers_are_counted_and_not_voters(string servers, int tolerated, string because)
+    public void Fault_tolerance_counts_database_servers_rather_than_voters(string servers, int tolerated, string because)
     {
         string[] each = servers.Split(' ');
         Durability durability = Durability.Of(
@@ -31,7 +34,7 @@ public sealed class DurabilityTests
     }
 
     [Fact]
-    public void The_weaker_half_of_a_joint_configuration_counts()
+    public void The_weaker_half_of_a_joint_configuration_determines_fault_tolerance()
     {
         var members = new ConfState { Voters = [new(1), new(2), new(3)], VotersOutgoing = [new(1), new(4), new(5)] };
         Durability durability = Durability.Of(members, peer => peer.Value >= 4 ? "one" : $"{peer}");

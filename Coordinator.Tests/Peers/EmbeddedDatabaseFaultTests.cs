@@ -14,7 +14,7 @@ public sealed class EmbeddedDatabaseFaultTests(PostgresServer server) : SharedDa
     private protected override IReadOnlyList<PeerLoop> Peers => _silo[0].Peers;
 
     [Fact]
-    public async Task A_database_that_was_emptied_or_is_another_one_is_not_taken_for_this_silos_unless_its_operator_says_so()
+    public async Task An_emptied_or_different_database_is_rejected_unless_TrustStorage_is_set()
     {
         await PutAsync();
         await RestAsync();

@@ -14,7 +14,10 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>A database of its own on a real PostgreSQL, an embedded group on it, and what its tests ask of both.</summary>
+/// <summary>
+/// Base class for tests of an embedded group on its own database in a real PostgreSQL server. It provides helpers for
+/// the group and the database.
+/// </summary>
 public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -23,14 +26,14 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
 
     private protected SiloGroups Silo { get; set; } = null!;
 
-    /// <summary>The first, and in most tests the only one.</summary>
+    /// <summary>Gets the first group, which is the only group in most tests.</summary>
     private protected SiloGroup Group => Silo[0];
 
     private protected GroupGateway Gateway => Group.Gateway;
 
     private protected virtual int Groups => 1;
 
-    /// <summary>What a test starts unless it says otherwise.</summary>
+    /// <summary>Gets the replica options that are used unless a test specifies its own.</summary>
     private protected virtual ReplicaOptions Replica => new() { TickUs = 20_000, QuiesceElections = 2 };
 
     private protected string ConnectionString => server.ConnectionString(_database);
@@ -51,7 +54,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
 
     private protected Task<SiloGroups> StartAsync(ReplicaOptions? replica = null, TimeSpan? leaderTimeout = null)
     {
-        // A busy machine may take longer than others want to wait.
+        // A busy machine can exceed the default timeouts.
         var options = new SiloGroupOptions
         {
             Database = new PeerDatabaseOptions
@@ -68,7 +71,10 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
         return SiloGroups.StartAsync(options, TimeProvider.System, Logs, CancellationToken.None);
     }
 
-    /// <summary>Whoever has just answered may lead no more, and the next one not yet.</summary>
+    /// <summary>
+    /// Waits for a leader and returns it. The peer that just responded might have lost leadership before a successor is
+    /// elected.
+    /// </summary>
     private protected PeerLoop Leader()
     {
         PeerLoop? leader = null;
@@ -81,7 +87,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
     private protected static void Stop(PeerLoop peer) =>
         peer.Post(new PeerInput.Halt(ServiceState.Stopped, "stopped by the test"));
 
-    /// <summary>The rows of a peer that is no member yet, and the peer at work.</summary>
+    /// <summary>Creates the storage rows of a peer that is not yet a member, and starts the peer.</summary>
     private protected async Task MakeAsync(PeerId peer, Guid storageId, PeerAddition? addition)
     {
         var blank = new ArrayBufferWriter<byte>();
@@ -93,13 +99,16 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
 
     private protected long? AppliedBy(long peer) => Group.Find(new PeerId(peer))?.Status.AppliedIndex;
 
-    /// <summary>The key's own name under it; whatever comes of it.</summary>
+    /// <summary>Writes the key with its own name as the value, and returns the response without checking it.</summary>
     private protected Task<CommandAnswer> TryPutAsync(string key, GroupGateway? gateway = null) => (gateway ?? Gateway).ExecuteAsync(
         new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, CancellationToken.None);
 
     private protected Task<CommandAnswer> PutAsync(string key) => DoneAsync(() => TryPutAsync(key));
 
-    /// <summary>Again while nobody leads, as may be for a moment on a busy machine: then nothing was done.</summary>
+    /// <summary>
+    /// Executes a command and asserts that it succeeds. Retries on <c>NoQuorum</c>, which can occur briefly on a busy
+    /// machine and means that the command had no effect.
+    /// </summary>
     private protected static async Task<CommandAnswer> DoneAsync(Func<Task<CommandAnswer>> execute)
     {
         using var patience = new CancellationTokenSource(Patience);

@@ -4,11 +4,13 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>A whole embedded group on a real PostgreSQL, through its gateway, with peers that are stopped in between.</summary>
+/// <summary>
+/// Tests a complete embedded group on a real PostgreSQL server through its gateway, while peers are stopped.
+/// </summary>
 public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     [Fact]
-    public async Task Requests_go_on_with_the_next_leader_when_the_leader_stops_for_good()
+    public async Task Requests_continue_on_the_next_leader_when_the_leader_stops_permanently()
     {
         CommandAnswer before = await PutAsync("before");
         StopLeader();
@@ -21,7 +23,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_transaction_is_done_once_and_its_history_is_read_from_the_next_leader()
+    public async Task A_transaction_is_applied_once_and_its_history_is_readable_from_the_next_leader()
     {
         long session = await CreateSessionAsync();
         long first = (await PutAsync("a")).Result.Revision;
@@ -55,7 +57,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_wait_that_nobody_could_ask_for_again_is_withdrawn_when_its_replica_stops()
+    public async Task A_wait_that_cannot_be_retried_is_withdrawn_when_its_replica_stops()
     {
         long holder = await CreateSessionAsync();
         long waiter = await CreateSessionAsync();
@@ -70,7 +72,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task An_abandoned_request_for_several_leaves_none_of_them_held()
+    public async Task An_abandoned_request_for_multiple_grants_leaves_none_of_them_held()
     {
         long holder = await CreateSessionAsync();
         long waiter = await CreateSessionAsync();
@@ -86,7 +88,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
             new Command { SessionId = waiter, AcquireLock = several }, leave.Token);
         await WaitersAsync(1);
 
-        // Whichever the log has first: the wait is cancelled, or all that was granted is given back.
+        // Depending on the order in the log, either the wait is canceled or all grants are released.
         await leave.CancelAsync();
         await Gateway.ExecuteAsync(
             new Command { SessionId = holder, ReleaseLock = new ReleaseLock { Name = "line" } }, CancellationToken.None);
@@ -97,7 +99,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task An_abandoned_wait_with_a_request_id_stays_in_line_until_a_repeat_or_a_cancel()
+    public async Task An_abandoned_wait_with_a_request_id_stays_queued_until_it_is_retried_or_canceled()
     {
         long holder = await CreateSessionAsync();
         long waiter = await CreateSessionAsync();
@@ -133,14 +135,14 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
         QueryAnswer read = await Gateway.QueryAsync(
             new Query { GetConfig = new GetConfig { Key = "second" } }, CancellationToken.None);
 
-        // The earlier host may not answer from its old state, in which the key is missing.
+        // The earlier host must not respond from its stale state, in which the key is missing.
         Assert.NotEqual(ErrorCode.KeyNotFound, read.Error);
         Assert.NotEqual(ErrorCode.Ok, read.Error);
         Assert.NotEqual(ErrorCode.Ok, (await TryPutAsync("third")).Result.Error);
     }
 
     [Fact]
-    public async Task AGroup_that_is_stopped_answers_what_was_open_and_starts_again_where_it_was()
+    public async Task A_stopped_group_rejects_requests_and_keeps_its_state_after_a_restart()
     {
         CommandAnswer before = await PutAsync("kept");
         await Silo.DisposeAsync();
@@ -152,16 +154,17 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_restart_of_the_whole_group_forgets_no_time()
+    public async Task A_restart_of_the_whole_group_loses_no_log_time()
     {
         long holder = await CreateSessionAsync();
         await AcquireAsync(holder, waitUs: 0);
-        // A stop waits a second at most for its last entry, and not for a new leader: on a busy machine it may miss that.
+        // Shutdown waits at most one second for its final entry and does not wait for a new leader. On a busy machine
+        // the entry might not be written, so the test tries twice.
         Assert.True(await IsKeptAsync() || await IsKeptAsync());
 
         async Task<bool> IsKeptAsync()
         {
-            // By the group's own clock: its loop may stand still meanwhile.
+            // Measures with the group's own clock, because its loop can stall during the wait.
             long before, least = await HeldUsAsync() + 1_000_000;
             while ((before = await HeldUsAsync()) < least)
                 await Task.Delay(50);

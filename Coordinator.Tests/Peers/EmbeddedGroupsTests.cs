@@ -7,7 +7,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Four groups in one process, over one database.</summary>
+/// <summary>Tests four groups in one process that share one database.</summary>
 public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private int _groups = 4;
@@ -15,7 +15,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
     private protected override int Groups => _groups;
 
     [Fact]
-    public async Task Each_group_has_sessions_locks_and_revisions_of_its_own_and_all_come_back_after_a_restart()
+    public async Task Each_group_has_its_own_sessions_locks_and_revisions_and_all_survive_a_restart()
     {
         var sessions = new long[Groups];
         var revisions = new long[Groups];
@@ -46,7 +46,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task Another_number_of_groups_does_not_start_and_the_stored_one_does()
+    public async Task The_silo_starts_only_with_the_stored_group_count()
     {
         await ExecuteAsync(3, Put(3, "kept"));
         await Silo.DisposeAsync();
@@ -65,10 +65,10 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task A_founding_that_is_cut_short_leaves_nothing_and_the_next_start_founds_all_groups()
+    public async Task An_interrupted_bootstrap_stores_nothing_and_the_next_start_bootstraps_all_groups()
     {
         await Silo.DisposeAsync();
-        // As it was before the first start, but for a row of the last group that can't be stored.
+        // Resets the database to its state before the first start, and makes the insert of the last group's peer fail.
         await ExecuteAsync(
             """
             TRUNCATE coordinator.cluster, coordinator.peer, coordinator.log, coordinator.log_batch, coordinator.snapshot_chunk;
@@ -89,7 +89,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task The_end_of_a_session_says_of_which_group_it_was()
+    public async Task A_session_end_notification_includes_its_group()
     {
         long session = await CreateSessionAsync(2);
         var ended = new TaskCompletionSource<SessionEnded>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -100,7 +100,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
-    public async Task A_peer_that_is_lost_is_replaced_in_its_own_group()
+    public async Task A_lost_peer_is_replaced_only_in_its_own_group()
     {
         PeerLoop lost = Silo[1].Peers[0].Peer.Value == Silo.Gateways[1].GetStatus().LeaderId ? Silo[1].Peers[1] : Silo[1].Peers[0];
         await ExecuteAsync(1, Put(1, "before"));

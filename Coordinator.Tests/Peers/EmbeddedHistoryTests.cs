@@ -9,8 +9,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Hosts that take one PostgreSQL over from each other, and leaders that stop, while callers ask whichever host they like,
-/// fenced-off ones too: what they saw is linearizable.
+/// Checks that the client history is linearizable while hosts take over one PostgreSQL database from each other and
+/// leaders stop. Callers use any host, including fenced ones.
 /// </summary>
 public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
@@ -36,7 +36,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task What_callers_saw_while_hosts_took_over_from_each_other_is_linearizable()
+    public async Task The_client_history_is_linearizable_while_hosts_take_over_from_each_other()
     {
         await AddHostAsync();
         using var stopping = new CancellationTokenSource();
@@ -63,7 +63,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
         for (long count = 1; !stopping.IsCancellationRequested; count++)
         {
             GroupGateway[] gateways = _gateways;
-            // The newest answers soonest; an older one may only refuse.
+            // Prefers the newest host, which responds fastest. An older host must reject every request.
             GroupGateway gateway = random.Next(4) == 0 ? gateways[random.Next(gateways.Length)] : gateways[^1];
             string key = $"history/{random.Next(Keys)}";
             if (random.Next(2) == 0)
@@ -73,7 +73,9 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
         }
     }
 
-    /// <summary>It fences the hosts before it off; they stay, and are asked all the same.</summary>
+    /// <summary>
+    /// Starts a host that fences the earlier hosts. The earlier hosts keep running and still receive requests.
+    /// </summary>
     private async Task AddHostAsync()
     {
         _groups.Add(await SiloGroups.StartAsync(

@@ -5,13 +5,13 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>An embedded group that falls asleep, on a real PostgreSQL.</summary>
+/// <summary>Tests the quiescence of an embedded group on a real PostgreSQL server.</summary>
 public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 20_000, QuiesceElections = 1 };
 
     [Fact]
-    public async Task A_group_falls_asleep_wakes_for_a_request_and_falls_asleep_again()
+    public async Task An_idle_group_wakes_for_a_request_and_becomes_idle_again()
     {
         await PutAsync("before");
         await SleepAsync();
@@ -25,7 +25,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
     }
 
     [Fact]
-    public async Task A_session_keeps_it_awake_until_it_has_expired()
+    public async Task A_session_keeps_the_group_active_until_it_expires()
     {
         CommandAnswer answer = await Gateway.ExecuteAsync(
             new Command { CreateSession = new CreateSession { TtlUs = 1_000_000 } }, CancellationToken.None);
@@ -36,7 +36,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
     }
 
     [Fact]
-    public async Task A_leader_that_stops_in_its_sleep_is_followed_by_another()
+    public async Task A_new_leader_is_elected_when_the_leader_of_an_idle_group_stops()
     {
         await SleepAsync();
         PeerLoop stopped = Leader();
@@ -47,7 +47,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
     }
 
     [Fact]
-    public async Task Its_late_jobs_are_counted_in_its_sleep()
+    public async Task Late_jobs_are_counted_without_waking_an_idle_group()
     {
         long session = await CreateSessionAsync();
         long nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
@@ -61,7 +61,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
         PeerLoop leader = Leader();
         Assert.Null(late.Read(leader));
         await UntilAsync(() => late.Read(leader) == 1);
-        // Each look before has asked for a count: the last of them is done when this is.
+        // Each earlier read requested a count. All of those counts have finished when this callback runs.
         TaskCompletionSource counted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         leader.Post(_ => counted.SetResult());
         await counted.Task.WaitAsync(Patience);

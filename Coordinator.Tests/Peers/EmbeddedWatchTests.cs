@@ -8,7 +8,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Watches of a group on a real PostgreSQL, through its gateway, while peers stop and leaders change.</summary>
+/// <summary>
+/// Tests watches through the gateway of a group on a real PostgreSQL database, while peers stop and leaders change.
+/// </summary>
 public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupScenario(server), IDisposable
 {
     private readonly CancellationTokenSource _patience = new(Patience);
@@ -51,7 +53,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_watch_is_told_how_far_all_was_looked_through_when_nothing_happens_to_its_key()
+    public async Task Watch_receives_progress_notifications_while_its_key_does_not_change()
     {
         await using IAsyncEnumerator<WatchPage> pages = Gateway
             .WatchAsync(Config("quiet", from: 0), _patience.Token).GetAsyncEnumerator();
@@ -69,7 +71,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_watch_ends_with_the_page_that_says_why()
+    public async Task Failed_watch_ends_with_a_page_that_contains_the_error()
     {
         long last = await WriteAsync("a");
 
@@ -83,7 +85,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_revision_too_large_for_a_page_comes_in_parts()
+    public async Task Revision_too_large_for_one_page_is_split_across_pages()
     {
         long before = await WriteAsync("small");
         for (int i = 0; i < 3; i++)
@@ -109,7 +111,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task An_election_is_observed_across_the_stop_of_a_leader()
+    public async Task Election_watch_continues_after_the_leader_stops()
     {
         await using IAsyncEnumerator<WatchPage> pages = Gateway
             .WatchAsync(new Watch { Election = new ObserveElection { Name = "e" } }, _patience.Token).GetAsyncEnumerator();
@@ -133,7 +135,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_session_is_told_its_holdings_once_and_then_what_was_taken_from_it_and_its_end()
+    public async Task Session_watch_reports_its_grants_once_then_a_forced_release_and_the_session_end()
     {
         long session = await CreateSessionAsync();
         await Gateway.ExecuteAsync(
@@ -142,7 +144,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
             .WatchAsync(new Watch { Session = new ObserveSession { SessionId = session } }, _patience.Token).GetAsyncEnumerator();
         SessionNotices all = (await NextAsync(pages)).Session;
         Assert.Equal("l", Assert.Single(all.Holdings).Name);
-        // Nothing was noticed: the next page is the mark after a while, not the same again.
+        // // Nothing has changed, so the next page is a progress notification and does not repeat the grants.
         Assert.Null((await NextAsync(pages)).Session);
 
         await Gateway.ExecuteAsync(new Command { ForceRelease = new ForceRelease { Name = "l" } }, CancellationToken.None);
@@ -161,7 +163,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task Who_no_longer_wants_it_leaves_nothing_behind()
+    public async Task Canceled_watch_is_removed_from_all_peers()
     {
         using var leave = new CancellationTokenSource();
         await using IAsyncEnumerator<WatchPage> pages =
@@ -177,7 +179,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task Watches_of_aGroup_that_is_stopped_end()
+    public async Task Watches_end_when_their_group_stops()
     {
         await using IAsyncEnumerator<WatchPage> pages = Gateway
             .WatchAsync(Config("a", 0), _patience.Token).GetAsyncEnumerator();
@@ -192,7 +194,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task Without_a_quorum_a_watch_goes_on_and_a_new_one_from_now_is_refused_in_time()
+    public async Task Without_a_quorum_an_existing_watch_continues_and_a_new_watch_fails_with_NoQuorum()
     {
         await Silo.DisposeAsync();
         Silo = await StartAsync(leaderTimeout: TimeSpan.FromSeconds(1));
@@ -213,7 +215,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task Without_a_replica_a_new_watch_is_refused_in_time()
+    public async Task Without_a_replica_a_new_watch_fails_with_NoQuorum()
     {
         await using var alone = new GroupGateway(0, TimeSpan.FromMilliseconds(200), TimeProvider.System);
         await using IAsyncEnumerator<WatchPage> pages =
@@ -223,7 +225,9 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         Assert.False(await pages.MoveNextAsync());
     }
 
-    /// <param name="begun">Set by the first page: what is confirmed after it will be told.</param>
+    /// <param name="begun">
+    /// Completed when the first page arrives. Every write that is acknowledged after that is delivered to the watch.
+    /// </param>
     private async Task<List<long>> SeeAsync(string prefix, int count, TaskCompletionSource begun)
     {
         var seen = new List<long>();
@@ -278,7 +282,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     {
         PeerLoop before = Leader();
         PeerId to = Group.Peers.First(peer => peer != before).Peer;
-        // A leader gives up a transfer that takes an election time-out.
+        // // Retry, because a leader abandons a transfer that takes longer than an election timeout.
         do
         {
             before.Post(replica => replica.TransferLeadership(to));

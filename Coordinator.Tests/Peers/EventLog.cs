@@ -3,11 +3,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Counts the events that were logged, by their stable ids.</summary>
-/// <param name="events">Where to.</param>
+/// <summary>A logger that counts logged events by their stable event IDs.</summary>
+/// <param name="events">The dictionary that receives the counts.</param>
 internal sealed class EventLog(ConcurrentDictionary<int, int> events) : ILoggerFactory, ILogger
 {
-    /// <summary>What was logged as critical, as it is read.</summary>
+    /// <summary>Gets the formatted messages that were logged at the critical level.</summary>
     public ConcurrentQueue<string> Alarms { get; } = [];
 
     public ILogger CreateLogger(string categoryName) => this;
@@ -29,6 +29,6 @@ internal sealed class EventLog(ConcurrentDictionary<int, int> events) : ILoggerF
 
     public void Dispose()
     {
-        // Nothing is held.
+        // // There are no resources to release.
     }
 }

@@ -7,13 +7,16 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>A new group begins above the tokens that fences may have seen of one before, though the silo's clock is behind.</summary>
+/// <summary>
+/// Verifies that a new group starts above any fencing token that an earlier group may have issued, even if the silo's
+/// clock is behind.
+/// </summary>
 public sealed class FoundingTimeTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
     [Theory]
     [InlineData(-1, 0)]
     [InlineData(1, 1)]
-    public async Task A_group_begins_at_the_time_of_the_clock_that_is_ahead(int hours, int expected)
+    public async Task New_group_starts_at_the_later_of_the_silo_clock_and_the_database_clock(int hours, int expected)
     {
         string name = await server.CreateDatabaseAsync();
         ManualTime time = new();

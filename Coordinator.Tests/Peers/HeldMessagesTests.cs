@@ -16,7 +16,7 @@ public sealed class HeldMessagesTests : IDisposable
     public void Dispose() => _messages.Dispose();
 
     [Fact]
-    public void The_notice_of_a_write_that_stands_alone_leaves_in_its_turn()
+    public void Commit_notice_for_an_isolated_write_is_sent_in_the_same_turn()
     {
         for (int i = 0; i < 3 * HeldMessages.SeriesMin; i++)
         {
@@ -29,7 +29,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void In_a_series_of_writes_only_the_last_notice_is_sent_when_its_time_is_over_and_the_next_ones_at_once()
+    public void In_a_series_of_writes_only_the_last_notice_is_sent_after_the_hold_time_and_later_ones_immediately()
     {
         BeginSeries();
         Envelope[] appends = [Append(), Append()];
@@ -46,7 +46,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void A_follower_answers_a_read_round_once_where_its_epoch_is_confirmed_soon_and_at_once_where_it_is_not()
+    public void Provisional_read_response_is_sent_only_if_the_epoch_is_not_confirmed_within_the_hold_time()
     {
         for (int i = 0; i < HeldMessages.SeriesMin + 5; i++)
         {
@@ -61,7 +61,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void What_is_held_leaves_when_the_peer_stops()
+    public void Held_messages_are_sent_when_the_peer_stops()
     {
         BeginSeries();
         Turn(Notice());
@@ -71,7 +71,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void Messages_to_a_peer_keep_their_order_none_waits_long_and_one_is_left_out_only_for_the_next_of_its_type() => TestSeeds.Run(1, 40, seed =>
+    public void Messages_keep_their_order_are_held_briefly_and_are_dropped_only_for_the_next_of_the_same_type() => TestSeeds.Run(1, 40, seed =>
     {
         Random random = new(seed);
         List<(Envelope Envelope, TimeSpan At)> given = [];
@@ -127,11 +127,11 @@ public sealed class HeldMessagesTests : IDisposable
     private Envelope Append(long to = 2) =>
         Notice(to) with { Message = new Message { Type = MessageType.App, Entries = [new Entry(new Term(1), 1, EntryType.Normal, default, 0)] } };
 
-    /// <summary>Its commit index numbers it.</summary>
+    /// <summary>Creates an envelope whose commit index serves as a sequence number.</summary>
     private Envelope Of(MessageType type, long to = 2) =>
         new(0, new PeerId(1), Guid.Empty, 1, new PeerId(to), 1, new PeerReport(1, 0, 0), new Message { Type = type }) { CommitIndex = ++_number };
 
-    /// <summary>With one timer, which fires once each time that it is set.</summary>
+    /// <summary>A manual time provider with a single timer, which fires once each time it is set.</summary>
     private sealed class HandTime : TimeProvider, ITimer
     {
         private TimerCallback? _callback;

@@ -7,14 +7,14 @@ public sealed class LeaderBalancePlannerTests
     private static readonly string[] Silos = ["a", "b", "c", "d", "e"];
 
     [Fact]
-    public void Who_leads_two_more_than_another_gives_one_up()
+    public void Silo_that_leads_two_more_groups_than_another_transfers_one()
     {
         LeaderBalancePlan plan = LeaderBalancePlanner.Plan("a", Led(("a", 2), ("b", 1), ("c", 0)), 0, Movable("a", "b", "c"));
         Assert.Equal([new LeaderMove(0, "c", 2)], plan.Steps);
     }
 
     [Fact]
-    public void One_more_is_spread_well_enough()
+    public void Difference_of_one_group_counts_as_balanced()
     {
         LeaderBalancePlan plan = LeaderBalancePlanner.Plan("a", Led(("a", 2), ("b", 1), ("c", 1)), 0, Movable("a", "b", "c"));
         Assert.False(plan.IsUneven);
@@ -22,7 +22,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Only_who_leads_most_gives_any_up_and_the_others_know_that_it_does()
+    public void Only_the_silo_that_leads_the_most_groups_transfers_and_the_others_see_the_imbalance()
     {
         var led = Led(("a", 4), ("b", 3), ("c", 0));
         MovableGroup[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
@@ -33,7 +33,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Of_two_who_lead_as_many_one_gives_up()
+    public void Only_one_of_two_equally_loaded_silos_transfers_leadership()
     {
         var led = Led(("a", 3), ("b", 3), ("c", 0));
         MovableGroup[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
@@ -42,7 +42,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Who_leads_most_and_can_give_none_up_does_not_keep_the_next_one_from_it()
+    public void Most_loaded_silo_that_cannot_transfer_does_not_block_the_next_one()
     {
         var led = Led(("a", 5), ("b", 4), ("c", 0));
         MovableGroup[] movable = [.. Movable("a", "a", "b"), .. Movable("b", "a", "c")];
@@ -51,14 +51,14 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void A_silo_that_is_down_or_has_no_voter_gets_none()
+    public void Silo_that_is_down_or_has_no_voter_receives_no_leadership()
     {
         Assert.Empty(LeaderBalancePlanner.Plan("a", Led(("a", 3), ("b", 2)), 0, Movable("a", "b", "c")).Steps);
         Assert.Empty(LeaderBalancePlanner.Plan("a", Led(("a", 3), ("b", 2), ("c", 0)), 0, Movable("a", "b")).Steps);
     }
 
     [Fact]
-    public void A_quarter_of_the_difference_is_given_up_at_once_to_those_that_lead_fewest()
+    public void Quarter_of_the_difference_is_transferred_at_once_to_the_least_loaded_silos()
     {
         MovableGroup[] movable = [.. Enumerable.Range(0, 40).Select(group => new MovableGroup(group, "a", ["a", "b", "c"]))];
         LeaderBalancePlan plan = LeaderBalancePlanner.Plan("a", Led(("a", 40), ("b", 8), ("c", 4)), 0, movable);
@@ -67,7 +67,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Groups_of_which_no_leader_is_known_count_for_whoever_would_get_some()
+    public void Groups_without_a_known_leader_count_toward_the_receiving_silo()
     {
         var led = Led(("a", 5), ("b", 2));
         Assert.NotEmpty(LeaderBalancePlanner.Plan("a", led, 1, Movable("a", "b")).Steps);
@@ -77,7 +77,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Step_by_step_any_distribution_ends_with_a_difference_of_one_at_most_and_no_leader_moves_for_nothing()
+    public void Any_distribution_converges_to_a_difference_of_at_most_one_without_unnecessary_transfers()
     {
         var random = new Random(1);
         for (int round = 0; round < 200; round++)
@@ -92,7 +92,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void A_thousand_groups_are_spread_within_a_few_looks_wherever_they_are_led()
+    public void Thousand_groups_are_balanced_within_a_few_rounds_from_any_distribution()
     {
         foreach (int first in (int[])[0, 400, 500, 1_000])
         {
@@ -103,11 +103,11 @@ public sealed class LeaderBalancePlannerTests
     }
 
     /// <summary>
-    /// Each silo knows at once what it does itself, and of the others what has come to it so far, in the order in which it
-    /// happened in that group: of a leader that it has sent on, that somebody else is to say that it leads.
+    /// Each silo sees its own transfers immediately, and sees the transfers of other silos after a delay, in order per
+    /// group. After a silo transfers a group, it treats the leader as unknown until the new leader is reported.
     /// </summary>
     [Fact]
-    public void Silos_that_know_things_of_different_ages_end_evenly_too_and_throw_no_leader_to_and_fro()
+    public void Silos_with_stale_views_also_converge_and_do_not_move_leaders_back_and_forth()
     {
         var random = new Random(2);
         for (int round = 0; round < 100; round++)
@@ -147,8 +147,8 @@ public sealed class LeaderBalancePlannerTests
         coming.RemoveRange(0, count);
     }
 
-    /// <summary>Until nobody has any to give up; all know the same.</summary>
-    /// <returns>How many leaders moved.</returns>
+    /// <summary>Runs balancing rounds, with the same view on all silos, until no silo plans a transfer.</summary>
+    /// <returns>The number of leadership transfers.</returns>
     private static int SpreadAll(string[] leaders, int looksMax, int silos = 5)
     {
         string[] all = [.. Silos.Take(silos)];
@@ -167,7 +167,7 @@ public sealed class LeaderBalancePlannerTests
         }
     }
 
-    /// <param name="leaders">Null: not known.</param>
+    /// <param name="leaders">The leader of each group, or <see langword="null"/> if the leader is unknown.</param>
     private static LeaderBalancePlan Plan(string own, string?[] leaders, string[] silos) => LeaderBalancePlanner.Plan(
         own, silos.ToDictionary(silo => silo, silo => leaders.Count(leader => leader == silo)), leaders.Count(leader => leader is null),
         [.. leaders.Index().Where(one => one.Item is not null).Select(one => new MovableGroup(one.Index, one.Item!, silos))]);

@@ -5,7 +5,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Many groups on three silos: who leads them from the beginning, and after a silo was away.</summary>
+/// <summary>
+/// Tests how the leaders of many groups are distributed across three silos, initially and after a silo was down.
+/// </summary>
 public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 60;
@@ -27,7 +29,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
     public async Task DisposeAsync() => await _silos.EndAsync();
 
     [Fact]
-    public async Task A_silo_that_comes_to_its_peers_late_is_left_its_part_and_no_leader_has_to_move()
+    public async Task Silo_that_starts_its_peers_late_gets_its_share_without_leadership_transfers()
     {
         (_silos.FirstTurn, _silos.SpreadInterval) = (Never, Never);
         await FoundWithoutCAsync();
@@ -40,7 +42,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
     }
 
     [Fact]
-    public async Task A_silo_that_dies_before_it_has_come_to_its_peers_is_waited_for_no_longer()
+    public async Task Groups_stop_waiting_for_a_silo_that_fails_before_it_starts_its_peers()
     {
         (_silos.FirstTurn, _silos.SpreadInterval) = (Never, Never);
         await FoundWithoutCAsync();
@@ -50,7 +52,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
     }
 
     [Fact]
-    public async Task A_silo_that_is_up_and_never_comes_to_its_peers_is_waited_for_a_while()
+    public async Task Groups_wait_a_limited_time_for_a_running_silo_that_never_starts_its_peers()
     {
         (_silos.FirstTurn, _silos.SpreadInterval) = (TimeSpan.FromSeconds(1), Never);
         await FoundWithoutCAsync();
@@ -59,7 +61,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
     }
 
     [Fact]
-    public async Task A_silo_that_comes_back_gets_its_part_and_hardly_any_leader_moves_that_need_not()
+    public async Task Restarted_silo_regains_its_share_with_few_unnecessary_transfers()
     {
         _isLate = false;
         _silos.SpreadInterval = TimeSpan.FromSeconds(1);
@@ -77,7 +79,10 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
         Assert.InRange(_events[LeaderBalancePlanner], Share, Share + 5);
     }
 
-    /// <summary>All have links with each other; a and b run their peers, and c hears nothing of the cluster while it is late.</summary>
+    /// <summary>
+    /// Starts all silos with links to each other. Silos a and b run their peers, and silo c cannot learn about the
+    /// cluster while it is marked as late.
+    /// </summary>
     private async Task FoundWithoutCAsync()
     {
         _silos.Interfere = (own, _, request) =>
@@ -86,13 +91,13 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
         await Task.WhenAll(_silos.Joined("a"), _silos.Joined("b")).WaitAsync(Patience);
     }
 
-    /// <summary>As all silos see it.</summary>
+    /// <summary>Waits until every silo sees the leaders evenly distributed.</summary>
     private Task EvenAsync() => UntilAsync(
         () => SilosInMemory.Ids.All(silo => SilosInMemory.Ids.All(other => LedBy(silo, other) == Share)));
 
     private int LedBy(string asked, string silo) => _silos.On(asked).Gateways.Count(gateway => LeaderOf(gateway) == silo);
 
-    /// <summary>Null: none is known.</summary>
+    /// <summary>Returns the silo of the group's leader, or <see langword="null"/> if no leader is known.</summary>
     private static string? LeaderOf(GroupGateway gateway)
     {
         GroupStatus status = gateway.GetStatus();

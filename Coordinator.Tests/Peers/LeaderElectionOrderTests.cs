@@ -16,21 +16,21 @@ public sealed class LeaderElectionOrderTests
     };
 
     [Fact]
-    public void Each_peer_has_a_turn_of_its_own_in_every_group()
+    public void Each_peer_has_a_distinct_position_in_every_group()
     {
         for (int group = 0; group < 12; group++)
             Assert.Equal([0, 1, 2], Enumerable.Range(1, 3).Select(id => TurnOf(id, group)).Order());
     }
 
     [Fact]
-    public void As_many_groups_begin_with_each_peer()
+    public void Each_peer_is_first_in_the_same_number_of_groups()
     {
         for (int id = 1; id <= 3; id++)
             Assert.Equal(20, Enumerable.Range(0, 60).Count(group => TurnOf(id, group) == 0));
     }
 
     [Fact]
-    public void The_groups_of_a_lost_peer_go_to_the_others_half_and_half()
+    public void Groups_of_a_lost_peer_are_split_evenly_between_the_other_peers()
     {
         for (int lost = 1; lost <= 3; lost++)
         {
@@ -41,7 +41,7 @@ public sealed class LeaderElectionOrderTests
     }
 
     [Fact]
-    public void A_single_group_goes_by_the_ids() =>
+    public void Single_group_orders_its_peers_by_id() =>
         Assert.Equal([0, 1, 2], Enumerable.Range(1, 3).Select(id => TurnOf(id, 0)));
 
     private static int TurnOf(int id, int group) => LeaderElectionOrder.Of(new PeerId(id), group, Members);

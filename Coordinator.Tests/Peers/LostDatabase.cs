@@ -1,18 +1,21 @@
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Three peers with a database each, in whatever host.</summary>
+/// <summary>Represents three peers that each have their own database, in any host.</summary>
 internal interface IPeersApart
 {
-    /// <summary>One that was there from the beginning loses its database for good. What ran it runs again.</summary>
-    /// <returns>The peer that is lost.</returns>
+    /// <summary>Permanently deletes the database of one of the original peers, and restarts its host.</summary>
+    /// <returns>The ID of the lost peer.</returns>
     Task<long> LoseAsync();
 
-    /// <summary>An operator asks for a new peer in its place, another silo each time where there are several.</summary>
-    /// <returns>The new one.</returns>
+    /// <summary>
+    /// Requests a replacement for the lost peer, as an operator would. If there are several silos, each call uses a
+    /// different one.
+    /// </summary>
+    /// <returns>The ID of the new peer.</returns>
     Task<long> ReplaceAsync(long lost, Guid nonce);
 
-    /// <summary>Until the group is whole, with a new peer where the lost one was.</summary>
-    /// <returns>The new one.</returns>
+    /// <summary>Waits until the group is complete again, with a new peer in place of the lost one.</summary>
+    /// <returns>The ID of the new peer.</returns>
     Task<long> ReplacedAsync(long lost);
 
     Task PutAsync(string value);
@@ -20,13 +23,19 @@ internal interface IPeersApart
     Task<string?> GetAsync();
 }
 
-/// <summary>A peer whose database is lost gets a successor, under another id (rule 1): the same in every host.</summary>
+/// <summary>
+/// A scenario for every host that verifies that a peer whose database is lost is replaced by a peer with a new ID (rule
+/// 1).
+/// </summary>
 internal static class LostDatabase
 {
-    /// <param name="isAsked">By an operator's command; otherwise the group does it by itself.</param>
+    /// <param name="isAsked">
+    /// <see langword="true"/> if an operator requests the replacement; <see langword="false"/> if the group replaces
+    /// the peer automatically.
+    /// </param>
     public static async Task IsMadeUpForAsync(IPeersApart group, bool isAsked)
     {
-        // The second time the quorum needs the first successor.
+        // // In the second iteration, the quorum depends on the first replacement peer.
         foreach (string time in (string[])["once", "twice"])
         {
             long lost = await group.LoseAsync();
@@ -39,7 +48,7 @@ internal static class LostDatabase
             Assert.Equal(made ?? successor, successor);
             Assert.True(successor > 3, $"{successor} in the place of {lost}");
             Assert.Equal(time, await group.GetAsync());
-            // The whole again, when all is done.
+            // // Repeat the request after the replacement has completed.
             if (isAsked)
                 Assert.Equal(made, await group.ReplaceAsync(lost, nonce));
         }

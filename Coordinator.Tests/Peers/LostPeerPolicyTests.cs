@@ -2,7 +2,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>With the option on, the leader's silo replaces peers that are lost, by itself.</summary>
+/// <summary>Verifies that the leader's silo replaces lost peers automatically when the option is enabled.</summary>
 public sealed class LostPeerPolicyTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     public override Task InitializeAsync()
@@ -12,16 +12,16 @@ public sealed class LostPeerPolicyTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public Task A_silo_that_lost_its_database_gets_a_new_peer_without_being_asked_for() => LostDatabase.IsMadeUpForAsync(this, isAsked: false);
+    public Task Silo_that_lost_its_database_gets_a_new_peer_automatically() => LostDatabase.IsMadeUpForAsync(this, isAsked: false);
 
     [Fact]
-    public async Task Nothing_is_replaced_without_a_quorum()
+    public async Task No_peer_is_replaced_without_a_quorum()
     {
         await Silos.StopAsync("a", "b");
         await Silos.LoseDatabaseAsync("a");
         await Silos.StartAsync("a");
         await NoticeAsync("a", "is lost");
-        // Two of three are gone: nobody may decide anything, however long it takes.
+        // // Two of the three peers are gone, so no change may be made, regardless of how long that lasts.
         for (int look = 0; look < 8; look++)
         {
             await Task.Delay(500);

@@ -10,14 +10,15 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Peers that are lost are replaced by new ones, under new ids (rule 1), on a real PostgreSQL, whatever was begun before.
+/// Verifies on a real PostgreSQL database that lost peers are replaced by peers with new IDs (rule 1), regardless of
+/// any unfinished earlier change.
 /// </summary>
 public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 100_000 };
 
     [Fact]
-    public async Task A_peer_that_was_made_for_nobody_is_the_one_that_takes_a_lost_ones_place()
+    public async Task Unassigned_peer_row_is_used_to_replace_a_lost_peer()
     {
         var storageId = Guid.NewGuid();
         await MakeAsync(new PeerId(4), storageId, addition: null);
@@ -28,7 +29,7 @@ public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedG
     }
 
     [Fact]
-    public async Task Peers_that_were_made_and_not_proposed_join()
+    public async Task Peers_that_were_created_but_not_proposed_join_the_group()
     {
         await Group.Hosted.Changing.WaitAsync();
         try
@@ -49,7 +50,7 @@ public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedG
     }
 
     [Fact]
-    public async Task Two_lost_peers_one_after_the_other_are_replaced_and_the_log_goes_on()
+    public async Task Two_peers_lost_in_sequence_are_replaced_and_the_group_accepts_writes()
     {
         await DeleteRowAsync(1);
         await UntilVotersAreAsync(2, 3, 4);
@@ -63,7 +64,7 @@ public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedG
     [Theory]
     [InlineData(PostgresErrorCodes.DataCorrupted, 3)]
     [InlineData(PostgresErrorCodes.DiskFull, 4)]
-    public async Task A_peer_whose_rows_cannot_be_deleted_keeps_no_other_one_from_being_replaced(string state, int peersLeft)
+    public async Task Peer_whose_rows_cannot_be_deleted_does_not_block_other_replacements(string state, int peersLeft)
     {
         await ExecuteAsync(
             $"""

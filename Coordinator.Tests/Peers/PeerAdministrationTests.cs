@@ -13,7 +13,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>What operators ask of an embedded group, on a real PostgreSQL.</summary>
+/// <summary>Tests operator requests to an embedded group on a real PostgreSQL database.</summary>
 public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private const int FollowerSilent = 3010;
@@ -31,7 +31,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task AGroup_is_described_with_its_peers_and_the_failures_that_it_survives()
+    public async Task Group_description_lists_its_peers_and_the_number_of_tolerated_failures()
     {
         GroupDescription group = await DescribeAsync();
 
@@ -48,7 +48,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task An_upgrade_is_confirmed_as_often_as_one_likes_and_refused_while_a_member_does_not_support_it()
+    public async Task Confirming_an_upgrade_is_idempotent_and_is_rejected_if_a_member_does_not_support_the_level()
     {
         GroupDescription group = await DescribeAsync();
         Assert.Equal((FeatureLevels.Known, FeatureLevels.Known), (group.FeatureLevel, group.PossibleLevel));
@@ -64,7 +64,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Leadership_goes_to_the_peer_that_is_named_and_to_another_when_none_is()
+    public async Task Leadership_is_transferred_to_the_named_peer_or_to_any_other_peer_if_none_is_named()
     {
         foreach (long to in new long[] { 3, 1, 2, 2 })
         {
@@ -77,7 +77,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Leadership_is_not_given_to_a_learner_a_stranger_or_one_that_is_down()
+    public async Task Leadership_is_not_transferred_to_a_learner_an_unknown_peer_or_a_stopped_peer()
     {
         long learner = await AddAsync(Guid.NewGuid(), learner: true);
         PeerLoop stopped = Follower();
@@ -92,7 +92,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task A_peer_that_is_added_learns_and_then_votes_and_the_same_nonce_adds_no_other()
+    public async Task Added_peer_is_promoted_from_learner_to_voter_and_the_same_nonce_adds_no_second_peer()
     {
         await PutAsync("before");
         var nonce = Guid.NewGuid();
@@ -108,7 +108,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task One_that_was_added_as_a_learner_never_votes_and_takes_no_lost_voters_place()
+    public async Task Peer_added_as_a_learner_is_never_promoted_and_does_not_replace_a_lost_voter()
     {
         var nonce = Guid.NewGuid();
         Assert.Equal(4, await AddAsync(nonce, learner: true));
@@ -120,9 +120,9 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task An_addition_that_a_stop_cuts_short_is_finished_after_the_next_start()
+    public async Task Addition_interrupted_by_a_stop_completes_after_the_next_start()
     {
-        // Nobody else takes a step as long as this is held.
+        // // No other membership change can proceed while this semaphore is held.
         await Group.Hosted.Changing.WaitAsync();
         try
         {
@@ -141,7 +141,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task A_row_that_was_made_and_not_proposed_is_the_one_that_the_repeat_proposes()
+    public async Task Repeated_request_proposes_the_row_that_was_created_but_not_proposed()
     {
         var addition = new PeerAddition(new PeerKey(0, new PeerId(4)), Guid.NewGuid(), Guid.NewGuid(), StaysLearner: true);
         await Group.Hosted.Changing.WaitAsync();
@@ -161,7 +161,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task A_peer_is_removed_once_and_its_rows_go()
+    public async Task Removing_a_peer_is_idempotent_and_deletes_its_rows()
     {
         var nonce = Guid.NewGuid();
         Assert.Equal(4, await AddAsync(nonce));
@@ -172,13 +172,13 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync(Remove(9))).Error);
 
         await UntilMembersAreAsync([1, 2, 3], []);
-        // Its id is used up, and so is the operator's nonce.
+        // // Neither the peer ID nor the operator's nonce can be reused.
         Assert.Equal(ErrorCode.PeerChangeRefused, (await AskAsync(Add(nonce, learner: false))).Error);
         Assert.Equal(5, await AddAsync(Guid.NewGuid(), learner: true));
     }
 
     [Fact]
-    public async Task The_leader_is_removed_after_it_has_handed_over_and_the_last_voter_is_not()
+    public async Task Leader_is_removed_after_a_leadership_transfer_and_the_last_voter_cannot_be_removed()
     {
         foreach (int left in new[] { 2, 1 })
         {
@@ -195,7 +195,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Removing_a_voter_that_the_quorum_needs_is_refused_and_changes_nothing()
+    public async Task Removing_a_voter_that_the_quorum_needs_is_rejected_and_changes_nothing()
     {
         PeerLoop stopped = Follower();
         Stop(stopped);
@@ -203,7 +203,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         long other = Group.Peers.Select(peer => peer.Peer.Value)
             .Single(id => id != stopped.Peer.Value && id != Group.Gateway.GetStatus().LeaderId);
 
-        // Until then the leader takes it for one that answers.
+        // // Until this warning, the leader considers the stopped peer responsive.
         await UntilAsync(() => _events.ContainsKey(FollowerSilent));
         ClusterAnswer refused = await AskAsync(Remove(other));
 
@@ -212,7 +212,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task So_is_a_removal_that_comes_while_the_leaders_successor_is_elected()
+    public async Task Removal_that_risks_the_quorum_is_also_rejected_during_a_leader_election()
     {
         PeerLoop leader = Leader();
         PeerLoop other = Group.Peers.First(peer => peer != leader);
@@ -226,7 +226,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task As_many_peers_as_may_be_can_be_added_and_no_more()
+    public async Task Peers_can_be_added_only_up_to_the_limit()
     {
         for (int peer = 4; peer <= Limits.PeersPerGroupMax; peer++)
             Assert.Equal(peer, await AddAsync(Guid.NewGuid(), learner: true));
@@ -238,7 +238,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task AnotherGroup_and_a_stopped_one_are_refused_by_name()
+    public async Task Requests_for_an_unknown_or_stopped_group_are_rejected_with_specific_errors()
     {
         ClusterAnswer other = await AskAsync(new ClusterRequest { Group = 1, Describe = new DescribeGroup() });
         Assert.Equal(ErrorCode.InvalidRequest, other.Error);
@@ -248,7 +248,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Of_a_peer_that_was_removed_nothing_is_kept()
+    public async Task Removed_peer_is_garbage_collected()
     {
         long added = await AddAsync(Guid.NewGuid(), learner: true);
         await UntilAsync(() => Group.Find(new PeerId(added)) is not null);
@@ -291,7 +291,10 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     private Task<ClusterAnswer> AskAsync(ClusterRequest request) =>
         Group.Gateway.AdministerAsync(request, CancellationToken.None);
 
-    /// <summary>A machine that stood still for a moment has heard nobody lately, and refuses: then it is asked again.</summary>
+    /// <summary>
+    /// Requests the removal of a peer, with retries. After a brief machine pause, the leader has no recent responses
+    /// from its peers and rejects the removal.
+    /// </summary>
     private async Task<ClusterAnswer> AskToRemoveAsync(long peer)
     {
         ClusterAnswer answer = await AskAsync(Remove(peer));
@@ -313,11 +316,11 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         return answer.PeerId;
     }
 
-    /// <summary>For whoever has the turn to change the peers.</summary>
+    /// <summary>Adds a peer directly. The caller must hold the semaphore for membership changes.</summary>
     private Task<ClusterAnswer> AddDirectlyAsync(Guid nonce, bool learner) =>
         RepeatAsync(() => new PeerAdder(Group.Hosted, NullLogger.Instance).AddAsync(Add(nonce, learner).AddPeer, CancellationToken.None));
 
-    /// <summary>Again while another change isn't finished, or the leader changes.</summary>
+    /// <summary>Retries the request while another change is in progress or the leader is changing.</summary>
     private static async Task<ClusterAnswer> RepeatAsync(Func<Task<ClusterAnswer>> ask)
     {
         using var patience = new CancellationTokenSource(Patience);

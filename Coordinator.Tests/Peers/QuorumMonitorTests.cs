@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Peers;
 
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "The field is disposed in DisposeAsync.")]
 public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     private readonly RecordedLog _log = new();
@@ -23,33 +23,33 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
     }
 
     [Fact]
-    public async Task A_lost_quorum_is_told_once_with_who_is_missing_and_so_is_its_end()
+    public async Task Quorum_loss_is_logged_once_with_the_missing_silos_and_recovery_is_logged()
     {
-        // A slow founding is told too.
-        await UntilAsync(() => Task.FromResult(Told(3047).Length == Told(3048).Length), () => "the founding is over for all");
+        // // A slow bootstrap is also logged as a quorum loss.
+        await UntilAsync(() => Task.FromResult(Told(3047).Length == Told(3048).Length), () => "bootstrap has completed on all silos");
         _log.Lines.Clear();
         await Task.WhenAll(Silos.StopAsync("b"), Silos.StopAsync("c"));
-        await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "it is told");
+        await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "the quorum loss is logged");
         Assert.EndsWith("Missing: b (not heard), c (not heard)", Told(3047)[0], StringComparison.Ordinal);
 
-        // Each silo tells for itself, and this one may wait long for a leader.
+        // // Each silo logs independently, and the restarted silo may wait a long time for a leader. Exclude its log.
         Silos.Logs = NullLoggerFactory.Instance;
         await Silos.StartAsync("c");
-        await UntilAsync(() => Task.FromResult(Told(3048).Length > 0), () => "its end is told");
+        await UntilAsync(() => Task.FromResult(Told(3048).Length > 0), () => "the quorum recovery is logged");
         Assert.Single(Told(3047));
     }
 
     [Fact]
-    public async Task A_leader_that_rests_finds_out_that_it_is_alone()
+    public async Task Quiesced_leader_detects_that_it_has_lost_its_quorum()
     {
         string leader = "";
         await UntilAsync(
-            () => Task.FromResult(Leader() is { } now && PeerOf(leader = now).Status is { IsReady: true, IsQuiesced: true }), () => "it rests");
+            () => Task.FromResult(Leader() is { } now && PeerOf(leader = now).Status is { IsReady: true, IsQuiesced: true }), () => "the leader is quiesced");
         string[] others = [.. SilosInMemory.Ids.Where(silo => silo != leader)];
         await Silos.StopAsync(others);
 
-        await UntilAsync(() => Task.FromResult(!Silos[leader].Gateway.IsReady), () => "it isn't ready");
-        await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "it is told");
+        await UntilAsync(() => Task.FromResult(!Silos[leader].Gateway.IsReady), () => "the leader is not ready");
+        await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "the quorum loss is logged");
     }
 
     private string[] Told(int id) => [.. _log.Lines.Where(line => line.Id == id).Select(line => line.Text)];

@@ -5,10 +5,12 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Puts and reads through one gateway or another, written down as their caller sees them; none is repeated.</summary>
+/// <summary>
+/// Performs puts and reads through any gateway and records them as the caller observes them. No operation is retried.
+/// </summary>
 internal sealed class RecordedGateway(OperationRecorder<ConfigInput, ConfigOutput> recorder)
 {
-    /// <returns>Whether it is known to be done.</returns>
+    /// <returns><see langword="true"/> if the put is known to have succeeded.</returns>
     public async Task<bool> PutAsync(GroupGateway gateway, int caller, string key, string value)
     {
         int operation = recorder.Invoke(caller, new ConfigInput.Put(key, value));
@@ -24,7 +26,7 @@ internal sealed class RecordedGateway(OperationRecorder<ConfigInput, ConfigOutpu
         return result.Error == ErrorCode.Ok;
     }
 
-    /// <returns>Whether it was answered.</returns>
+    /// <returns><see langword="true"/> if the read returned a result.</returns>
     public async Task<bool> ReadAsync(GroupGateway gateway, int caller, string key)
     {
         int operation = recorder.Invoke(caller, new ConfigInput.Get(key));

@@ -28,7 +28,7 @@ public sealed class RequestForwarderTests
     }
 
     [Fact]
-    public async Task A_request_at_a_silo_that_has_fallen_silent_ends_when_another_one_leads()
+    public async Task Request_to_an_unresponsive_silo_ends_when_another_silo_becomes_the_leader()
     {
         Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, CancellationToken.None);
         _isSilent = true;
@@ -37,13 +37,13 @@ public sealed class RequestForwarderTests
         _isSuperseded = true;
         _requests.LeadershipChanged();
         ForwardedAnswer answer = await asked.WaitAsync(TimeSpan.FromSeconds(30));
-        // It may have been executed: nobody but its caller may ask again.
+        // // The request may have been executed, so only its caller may retry it.
         Assert.Equal(ErrorCode.OutcomeUnknown, answer.Failure.Code);
         Assert.Single(_probes);
     }
 
     [Fact]
-    public async Task A_wait_stays_at_a_silo_that_answers_though_another_one_leads()
+    public async Task Waiting_request_stays_on_a_responsive_silo_after_the_leader_changes()
     {
         Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, CancellationToken.None);
         _isSuperseded = true;
@@ -58,7 +58,7 @@ public sealed class RequestForwarderTests
     }
 
     [Fact]
-    public async Task One_that_is_sent_there_too_late_to_hear_of_the_change_ends_too()
+    public async Task Request_sent_to_an_unresponsive_silo_after_the_leader_change_also_ends()
     {
         _isSilent = _isSuperseded = true;
         ForwardedAnswer answer = await _requests.AskAsync("b", Wait, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
@@ -66,7 +66,7 @@ public sealed class RequestForwarderTests
     }
 
     [Fact]
-    public async Task Whoever_gives_up_itself_is_not_answered()
+    public async Task Request_canceled_by_its_caller_throws_OperationCanceledException()
     {
         using CancellationTokenSource abandoned = new();
         Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, abandoned.Token);

@@ -9,7 +9,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>How silos become a cluster of two groups that is made of snapshot files, whatever stops or differs in between.</summary>
+/// <summary>
+/// Tests how silos restore a two-group cluster from snapshot files, including interruptions and mismatched options.
+/// </summary>
 public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 2;
@@ -26,7 +28,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     public async Task DisposeAsync() => await _silos.EndAsync();
 
     [Fact]
-    public async Task Silos_with_the_same_files_become_one_cluster_of_what_is_in_them_and_grant_nothing_yet()
+    public async Task Silos_with_the_same_files_restore_one_cluster_and_grant_nothing_during_the_grace_period()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         Assert.NotEqual(Before, await OneClusterAsync());
@@ -40,7 +42,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             long session = await CreateSessionAsync(gateway);
             Assert.Equal(ErrorCode.GrantsHeldBack, (await AcquireAsync(gateway, session)).Result.Error);
 
-            // Every silo tells until when, and an operator who knows better ends it.
+            // // Every silo reports when the grace period ends, and an operator can end it early.
             await UntilHeldBackAsync(group, until => until - DateTimeOffset.UtcNow is { } left && left > TimeSpan.Zero && left <= HoldBack);
             Assert.Equal(ErrorCode.Ok, (await SilosInMemory.ExecuteAsync(gateway, new Command { EndHoldBack = new EndHoldBack() })).Result.Error);
             Assert.Equal(ErrorCode.Ok, (await AcquireAsync(gateway, session, requestId: 1)).Result.Error);
@@ -49,7 +51,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task Silos_that_are_to_restore_something_else_found_nothing_until_they_are_started_alike()
+    public async Task Silos_with_different_restore_options_do_not_bootstrap_until_the_options_match()
     {
         await _silos.StartAsync("a", "b");
         foreach ((ClusterRestore? other, string told) in ((ClusterRestore?, string)[])
@@ -76,7 +78,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task Who_stopped_before_it_took_its_part_takes_it_with_the_same_files_and_no_others()
+    public async Task Silo_that_stopped_before_restoring_its_peers_resumes_only_with_the_same_files()
     {
         _silos.TellOfClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -85,7 +87,8 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await _silos.StopAsync(SilosInMemory.Ids);
         _silos.Interfere = (_, _, _) => null;
 
-        // Nobody has led it yet: the founder goes on, started as before.
+        // // The cluster has not had a leader yet, so the bootstrapping silo resumes when it is started with the same
+        // options.
         await _silos.StartAsync("a");
         Assert.Contains("--restore and them", await RefusedAsync("b", null), StringComparison.Ordinal);
         Assert.Contains("has restored group 0 of the file", await RefusedAsync("b", Others), StringComparison.Ordinal);
@@ -98,14 +101,14 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task What_was_restored_is_not_restored_again()
+    public async Task Restored_cluster_is_not_restored_again()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         Guid made = await OneClusterAsync();
         await ReadAsync(0);
         await ReadAsync(1);
         await _silos.StopAsync(SilosInMemory.Ids);
-        // A silo that no leader had reached may be started as before; most have heard of one.
+        // // A silo that no leader has reached may start with the same options. A majority has heard from a leader.
         List<string> refused = [];
         foreach (string silo in SilosInMemory.Ids)
         {
@@ -133,14 +136,15 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task A_founder_that_lost_its_database_restores_again_if_nobody_had_heard_and_is_without_a_peer_after_that()
+    public async Task Bootstrapping_silo_that_lost_its_database_restores_again_only_if_no_other_silo_has_joined()
     {
         _silos.TellOfClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
         Guid forgotten = await _silos.Joined("a").WaitAsync(Patience);
         await _silos.StopAsync(SilosInMemory.Ids);
         await _silos.LoseDatabaseAsync("a");
-        // This time one has heard of it and stored its part when the founder loses it again.
+        // // This time, another silo has joined and stored its peers before the bootstrapping silo loses its database
+        // again.
         _silos.Interfere = (own, _, request) =>
             own == "c" && request.Bootstrap is not null ? SilosInMemory.Failure(ErrorCode.NoQuorum) : null;
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -158,7 +162,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task A_cluster_that_began_empty_has_no_place_for_a_silo_that_is_to_restore()
+    public async Task Cluster_that_started_empty_rejects_a_silo_with_restore_options()
     {
         _silos.Restore = _ => null;
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -168,13 +172,13 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
         Assert.Contains("has restored nothing", refused.Message, StringComparison.Ordinal);
 
-        // Nor with an empty database, when it hears from the others.
+        // // The silo is also rejected with an empty database, once it learns about the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
         Assert.Contains("has restored nothing", await RefusedAsync("c", Files), StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task An_embedded_host_restores_all_its_groups()
+    public async Task Embedded_host_restores_all_its_groups()
     {
         string database = await server.CreateDatabaseAsync();
         try
@@ -203,7 +207,9 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         HoldBack = HoldBack,
     };
 
-    /// <summary>The silo's start with this, which ends by itself.</summary>
+    /// <summary>
+    /// Starts the silo with the specified restore options, expects the start to fail, and returns the error message.
+    /// </summary>
     private async Task<string> RefusedAsync(string silo, ClusterRestore? restore)
     {
         Func<string, ClusterRestore?> usual = _silos.Restore;
@@ -244,7 +250,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             await Task.Delay(20, limit.Token);
     }
 
-    /// <summary>By way of every silo.</summary>
+    /// <summary>Reads the restored value through every silo.</summary>
     private async Task ReadAsync(int group)
     {
         foreach (string silo in SilosInMemory.Ids)

@@ -9,9 +9,13 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// A silo's database that goes back in time behind its back, on a real PostgreSQL: its rows are put back as they were. The
-/// peer is found before it says anything, whoever remembers, and what was acknowledged is there.
+/// Tests rollbacks of a silo's database on a real PostgreSQL server, by restoring earlier rows without the silo's
+/// knowledge.
 /// </summary>
+/// <remarks>
+/// The rollback must be detected before the peer participates, either by its durability marker or by the other peers,
+/// and all acknowledged writes must survive.
+/// </remarks>
 public sealed class RollBackTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const string RollBacksVariable = "COORDINATOR_ROLLBACKS";
@@ -35,21 +39,23 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
 
     public async Task DisposeAsync() => await _silos.EndAsync();
 
-    /// <summary>What goes back with the rows, and so can't tell.</summary>
+    /// <summary>Specifies what is lost together with the rows, and therefore cannot reveal the rollback.</summary>
     public enum Lost
     {
-        /// <summary>The rows alone: the file beside the silo remembers.</summary>
+        /// <summary>Only the rows are rolled back. The silo's durability marker detects the rollback.</summary>
         Nothing,
 
-        /// <summary>The data folder is lost too: the other two remember.</summary>
+        /// <summary>The data directory is also lost. The other two peers detect the rollback.</summary>
         File,
 
-        /// <summary>The whole machine goes back, the file with it: the other two remember.</summary>
+        /// <summary>
+        /// The entire machine is rolled back, including the durability marker. The other two peers detect the rollback.
+        /// </summary>
         FileGoesBackToo,
     }
 
     [Fact]
-    public async Task A_database_that_goes_back_in_time_is_found_whoever_remembers_and_nothing_acknowledged_is_lost()
+    public async Task Database_rollback_is_detected_by_the_marker_or_the_peers_and_no_acknowledged_write_is_lost()
     {
         int rollBacks = RunSize.Of(RollBacksVariable, RollBacksByDefault);
         var random = new Random(1);
@@ -61,12 +67,12 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task A_peer_that_was_found_stays_so_over_restarts()
+    public async Task Rolled_back_peer_stays_quarantined_across_restarts()
     {
         await PutSomeAsync();
         await KeepAsync("b", "before");
         await PutSomeAsync();
-        await UntilAsync(() => IsRemembered("b"), "the file remembers");
+        await UntilAsync(() => IsRemembered("b"), "the durability marker is current");
         await _silos.StopAsync("b");
         await PutBackAsync("b", "before");
         for (int i = 0; i < 4; i++)
@@ -78,7 +84,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task A_group_that_was_restored_on_purpose_runs_when_its_operator_vouches_for_it_and_from_then_on()
+    public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_on_later_starts()
     {
         string kept = await PutSomeAsync();
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -86,9 +92,9 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
             await KeepAsync(silo, "before");
         await _silos.StartAsync(SilosInMemory.Ids);
         await PutSomeAsync();
-        // One that has not heard of these yet would have lost nothing.
+        // // A peer that has not received these writes yet would lose nothing in the rollback.
         foreach (string silo in SilosInMemory.Ids)
-            await UntilAsync(() => IsRemembered(silo), "the file remembers");
+            await UntilAsync(() => IsRemembered(silo), "the durability marker is current");
         await _silos.StopAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
             await PutBackAsync(silo, "before");
@@ -110,12 +116,12 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task Silos_whose_databases_were_all_emptied_found_no_new_cluster_unless_their_operator_wants_one()
+    public async Task Silos_whose_databases_were_all_emptied_bootstrap_a_new_cluster_only_with_TrustStorage()
     {
         Guid before = await _silos.Joined("a");
         await PutSomeAsync();
         foreach (string silo in SilosInMemory.Ids)
-            await UntilAsync(() => IsRemembered(silo), "the file remembers");
+            await UntilAsync(() => IsRemembered(silo), "the durability marker is current");
         await _silos.StopAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
             await _silos.LoseDatabaseAsync(silo);
@@ -123,7 +129,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         foreach (string silo in SilosInMemory.Ids)
         {
             await UntilAsync(
-                () => _silos.On(silo).Founding!.Waiting.Contains("TrustStorage", StringComparison.Ordinal), $"silo {silo} says what is wrong");
+                () => _silos.On(silo).Founding!.Waiting.Contains("TrustStorage", StringComparison.Ordinal), $"silo {silo} reports the problem");
         }
 
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -135,7 +141,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task A_silo_whose_data_folder_is_lost_waits_for_all_others_and_no_longer()
+    public async Task Silo_that_lost_its_data_directory_waits_until_all_other_peers_respond()
     {
         await PutSomeAsync();
         await _silos.StopAsync("a", "c");
@@ -149,7 +155,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task One_that_starts_while_another_is_down_takes_part_by_its_file()
+    public async Task Silo_with_a_durability_marker_participates_while_another_silo_is_down()
     {
         await PutSomeAsync();
         await _silos.StopAsync("a", "c");
@@ -170,7 +176,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
             await RunsAsync(silo, ServiceState.Running);
         }
         string last = await PutSomeAsync();
-        await UntilAsync(() => IsRemembered(silo), "the file remembers");
+        await UntilAsync(() => IsRemembered(silo), "the durability marker is current");
         await _silos.StopAsync(silo);
         string? fileNow = ReadFile(silo);
         await KeepAsync(silo, "now");
@@ -189,7 +195,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         Assert.Equal(last, await GetAsync(other, last));
         await PutSomeAsync(other);
 
-        // Back to the present: no false alarm.
+        // // Restore the current data, which must not raise a false alarm.
         await _silos.StopAsync(silo);
         await PutBackAsync(silo, "now");
         await File.WriteAllTextAsync(FileOf(silo), fileNow);
@@ -208,9 +214,12 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         UntilAsync(() => _silos[silo].Peers.SingleOrDefault()?.Status.Service == state, () => $"silo {silo} is {state}; {StateOf(silo)}");
 
     private string StateOf(string silo) => _silos[silo].Peers.SingleOrDefault()?.Status.ToString()
-        ?? $"no peer runs there: {_silos.Joined(silo).Exception?.InnerException?.ToString() ?? _silos[silo].Gateway.Notice}";
+        ?? $"the silo runs no peer: {_silos.Joined(silo).Exception?.InnerException?.ToString() ?? _silos[silo].Gateway.Notice}";
 
-    /// <summary>The others have heard of all that the peer has promised, as they rest, and the file beside the silo holds it.</summary>
+    /// <summary>
+    /// Determines whether all peers are quiesced, which means that the others have seen all of this peer's writes, and
+    /// whether the silo's durability marker is current.
+    /// </summary>
     private bool IsRemembered(string silo)
     {
         ReplicaStatus[] all = [.. SilosInMemory.Ids.SelectMany(id => _silos[id].Peers).Select(peer => peer.Status)];
@@ -273,7 +282,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         long startedAt = TimeProvider.System.GetTimestamp();
         while (!condition())
         {
-            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < Patience, $"It never came to this: {what()}.");
+            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < Patience, $"Timed out waiting until {what()}.");
             await Task.Delay(10);
         }
     }

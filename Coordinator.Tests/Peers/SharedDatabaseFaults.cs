@@ -8,14 +8,14 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// All peers of a group in one real database that loses something, or goes back in time: what a host makes of it, the same for
-/// each host that has them so.
+/// Shared tests for every host that stores all peers of a group in one real database. The tests delete, damage or roll
+/// back data in that database.
 /// </summary>
 public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    /// <summary>A group that rests has nothing left to note anywhere.</summary>
+    /// <summary>Replica options that enable quiescence. A quiesced group has no pending writes.</summary>
     protected static readonly ReplicaOptions Replica = new() { TickUs = 50_000, QuiesceElections = 2 };
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("witness-");
@@ -30,7 +30,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
 
     private protected abstract GroupGateway Gateway { get; }
 
-    /// <summary>Those that run in this process.</summary>
+    /// <summary>Gets the peers that run in this process.</summary>
     private protected abstract IReadOnlyList<PeerLoop> Peers { get; }
 
     public async Task InitializeAsync()
@@ -48,7 +48,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_peer_whose_row_is_gone_is_replaced_while_the_others_serve()
+    public async Task Peer_whose_row_is_deleted_is_replaced_while_the_others_keep_serving()
     {
         await PutAsync();
         await DeleteRowAsync(2);
@@ -59,7 +59,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_peer_that_is_missing_at_the_start_is_replaced()
+    public async Task Peer_that_is_missing_at_startup_is_replaced()
     {
         string kept = await PutAsync();
         await StopAsync();
@@ -70,7 +70,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_peer_with_a_damaged_row_names_it_and_is_replaced_while_the_others_serve()
+    public async Task Peer_with_a_damaged_row_logs_the_row_and_is_replaced_while_the_others_keep_serving()
     {
         string kept = await PutAsync();
         await RestAsync();
@@ -89,7 +89,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_peer_whose_rows_went_back_in_time_is_found_and_replaced_while_the_others_serve()
+    public async Task Peer_whose_rows_were_rolled_back_is_detected_and_replaced_while_the_others_keep_serving()
     {
         await KeepRowsAsync();
         string kept = await PutAsync();
@@ -104,7 +104,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_database_that_went_back_in_time_serves_nobody_until_its_operator_vouches_for_it_once()
+    public async Task Rolled_back_database_serves_no_requests_until_the_operator_trusts_it_once()
     {
         string kept = await PutAsync();
         await KeepRowsAsync();
@@ -126,7 +126,9 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         }
     }
 
-    /// <param name="trustStorage">An operator vouches for the database.</param>
+    /// <param name="trustStorage">
+    /// <see langword="true"/> to start as if an operator had declared the database trustworthy.
+    /// </param>
     protected abstract Task StartAsync(bool trustStorage = false);
 
     protected abstract Task StopAsync();
@@ -153,7 +155,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         await RowsPutBack.PutBackAsync(connection, "before");
     }
 
-    /// <summary>A key that has its own name as its value.</summary>
+    /// <summary>Writes a new key whose value is its own name, and returns the key.</summary>
     protected async Task<string> PutAsync()
     {
         string key = $"key-{++_puts}";
@@ -164,7 +166,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         return key;
     }
 
-    /// <returns>Null: there is no such key.</returns>
+    /// <returns>The value, or <see langword="null"/> if the key does not exist.</returns>
     protected async Task<string?> GetAsync(string key)
     {
         var get = new Query { GetConfig = new GetConfig { Key = key } };
@@ -177,12 +179,12 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         }
     }
 
-    protected Task RestAsync() => UntilAsync(() => Peers.Count == 3 && Peers.All(peer => peer.Status.IsQuiesced), "the group rests");
+    protected Task RestAsync() => UntilAsync(() => Peers.Count == 3 && Peers.All(peer => peer.Status.IsQuiesced), "the group is quiesced");
 
     protected Task UntilAllAreAsync(ServiceState state) =>
         UntilAsync(() => Peers.Count == 3 && Peers.All(peer => peer.Status.Service == state), $"all are {state}");
 
-    /// <summary>Until the group has these voters, all of them caught up, and no other peers.</summary>
+    /// <summary>Waits until the group has exactly the specified voters and all of them have caught up.</summary>
     protected Task UntilVotersAreAsync(params long[] voters) => UntilAsync(
         () => Gateway.GetStatus() is { } status && status.VotersCaughtUp == voters.Length
             && status.Peers.Select(peer => peer.PeerId).SequenceEqual(voters),
@@ -194,7 +196,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         while (!holds())
         {
             if (TimeProvider.System.GetElapsedTime(startedAt) > Patience)
-                Assert.Fail($"It never came to this: {what}. There are: {string.Join("; ", Peers.Select(peer => peer.Status))}");
+                Assert.Fail($"Timed out waiting until {what}. Peers: {string.Join("; ", Peers.Select(peer => peer.Status))}");
             await Task.Delay(20);
         }
     }

@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Peers of a cluster come and go while silos die in the middle of it.</summary>
+/// <summary>Tests membership changes of a cluster when silos crash during the change.</summary>
 public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     private readonly Guid _nonce = Guid.NewGuid();
@@ -17,7 +17,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_leaders_silo_that_dies_before_it_asks_has_begun_nothing()
+    public async Task A_leader_silo_that_crashes_before_requesting_the_peer_leaves_nothing_behind()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         Task? killed = null;
@@ -34,7 +34,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_peer_that_was_made_when_the_leaders_silo_died_is_proposed_by_the_next()
+    public async Task A_peer_created_just_before_the_leader_silo_crashed_is_proposed_by_the_next_leader()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         await DieAfterMakingAsync(leader, Add("d", 0, _nonce));
@@ -46,7 +46,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task The_repeat_proposes_the_same_peer_when_the_leaders_silo_is_back_with_the_others()
+    public async Task A_retry_after_an_unknown_outcome_proposes_the_same_peer()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         Silos.Swallow = (_, _, request) =>
@@ -60,12 +60,12 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_replacement_that_a_leaders_death_cuts_short_is_finished_by_the_next()
+    public async Task A_replacement_interrupted_by_a_leader_crash_is_completed_by_the_next_leader()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         string[] rest = [.. SilosInMemory.Ids.Where(silo => silo != leader)];
         long replaced = PeerOf(leader).Peer.Value;
-        // It is the leader's own peer that is replaced, so the dead silo is one that the group is to go on without.
+        // The leader's own peer is replaced, so the group no longer needs the crashed silo.
         Assert.Equal(4, await AddAsync(other, "d", replaces: replaced, _nonce));
         await Silos.StopAsync(leader);
 
@@ -76,17 +76,17 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_leader_that_dies_between_the_old_members_and_the_new_ones_leaves_the_next_one_to_finish()
+    public async Task The_next_leader_completes_the_change_when_a_leader_crashes_in_the_joint_configuration()
     {
         (string leader, string replaced) = await LeaderAndOtherAsync();
         string stays = SilosInMemory.Ids.First(silo => silo != leader && silo != replaced);
-        // Nobody hears from a leader that the old members are done with.
+        // Drop the entry that leaves the joint configuration.
         Silos.Lose = (_, envelope) => envelope.Message.Entries.Any(
             entry => entry is { Type: EntryType.ConfChangeV2, Data.IsEmpty: true });
         Assert.Equal(4, await AddAsync(leader, "d", replaces: PeerOf(replaced).Peer.Value, _nonce));
         await UntilAsync(
             () => Task.FromResult(PeerOf(stays).Status.Membership.ConfState.VotersOutgoing.Count > 0),
-            () => $"{stays} knows the old members and the new ones");
+            () => $"{stays} is in the joint configuration");
         await Silos.StopAsync(leader);
         Silos.Lose = (_, _) => false;
 
@@ -100,7 +100,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_silo_that_dies_with_a_peer_that_was_just_made_goes_on_with_it()
+    public async Task A_silo_that_crashes_right_after_creating_a_peer_resumes_with_that_peer()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         Task? killed = null;
@@ -119,7 +119,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task Two_silos_that_were_made_a_peer_with_one_id_keep_one_of_them()
+    public async Task Only_one_peer_remains_when_two_silos_create_a_peer_with_the_same_id()
     {
         (string leader, _) = await LeaderAndOtherAsync();
         foreach (string silo in (string[])["d", "e"])
@@ -135,7 +135,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task An_order_of_an_earlier_leader_that_comes_late_makes_nobodys_peer_and_leaves_nothing()
+    public async Task A_late_request_from_an_earlier_leader_creates_a_non_member_peer_that_is_cleaned_up()
     {
         ForwardedAnswer late = await Silos["d"].AnswerAsync(Make(2), CancellationToken.None);
         Assert.Equal((ErrorCode.Ok, 2L), (late.PeerMade.Error, late.PeerMade.PeerId));
@@ -147,7 +147,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task An_order_of_another_cluster_makes_nothing()
+    public async Task A_request_from_another_cluster_creates_no_peer()
     {
         ForwardedRequest foreign = Make(4);
         foreign.MakePeer.ClusterId = ByteString.CopyFrom(Guid.NewGuid().ToByteArray());
@@ -157,7 +157,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_learner_whose_database_is_lost_is_taken_out_and_the_repeat_makes_another()
+    public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_one()
     {
         (_, string other) = await LeaderAndOtherAsync();
         Assert.Equal(4, await AddAsync(other, "d", nonce: _nonce, learner: true));
@@ -171,12 +171,12 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_peer_of_a_silo_that_is_away_is_never_taken_for_lost()
+    public async Task A_peer_on_an_offline_silo_is_never_considered_lost()
     {
         (_, string other) = await LeaderAndOtherAsync();
         Assert.Equal(4, await AddAsync(other, "d", learner: true));
         await Silos.StopAsync("d");
-        // Several looks of the leader's later it is a member still.
+        // The peer is still a member after several checks by the leader.
         for (int look = 0; look < 8; look++)
         {
             await PutAsync(other, $"look {look}");
@@ -197,7 +197,10 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         Silos.Swallow = (_, _, _) => null;
     }
 
-    /// <summary>From the middle of a request: its links are cut at once, but nobody can wait for its end there.</summary>
+    /// <summary>
+    /// Stops a silo during a request. Its links are cut immediately, but the request handler cannot wait for the stop
+    /// to complete.
+    /// </summary>
     private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer answer)
     {
         killed ??= Silos.StopAsync(silo);

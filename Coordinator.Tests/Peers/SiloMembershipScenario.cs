@@ -7,13 +7,13 @@ using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>A cluster of silos whose peers come and go, and what its tests ask of it.</summary>
+/// <summary>Provides a cluster of silos and helper methods for membership change tests.</summary>
 public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime, IPeersApart
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     protected static readonly string[] Five = ["a", "b", "c", "d", "e"];
 
-    /// <summary>The silos of lost peers.</summary>
+    /// <summary>The silo of each lost peer, by peer ID.</summary>
     private readonly Dictionary<long, string> _lost = [];
     private int _asked;
 
@@ -57,7 +57,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         await PutAsync("a", "founded");
     }
 
-    /// <summary>The list is made longer, one silo after the other, and those that are new start.</summary>
+    /// <summary>Extends the configured silo list with a rolling restart, and then starts the new silos.</summary>
     private protected async Task ExtendAsync(params string[] more)
     {
         string[] all = [.. SilosInMemory.Ids, .. more];
@@ -75,7 +75,9 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         await Task.WhenAll(more.Select(Silos.Joined)).WaitAsync(Patience);
     }
 
-    /// <summary>What is under way, or not known yet, is asked again, with the same nonce.</summary>
+    /// <summary>
+    /// Adds a peer. Retries with the same nonce while a change is in progress or the outcome is unknown.
+    /// </summary>
     private protected async Task<long> AddAsync(string asked, string silo, long replaces = 0, Guid? nonce = null, bool learner = false)
     {
         ClusterRequest request = Add(silo, replaces, nonce ?? Guid.NewGuid(), learner);
@@ -112,7 +114,10 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         },
     };
 
-    /// <summary>As the leader has it; a moment of standing still may have cost one its leadership.</summary>
+    /// <summary>
+    /// Returns the membership as seen by the leader. Waits for a leader, because a brief stall may have caused a
+    /// leadership change.
+    /// </summary>
     private protected async Task<GroupMembership> MembershipAsync()
     {
         GroupMembership? membership = null;
@@ -122,7 +127,10 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         return membership!;
     }
 
-    /// <summary>Those, all of them running where they are listed, and nobody else anywhere that is up.</summary>
+    /// <summary>
+    /// Waits until the members are exactly the specified voters, each runs on its specified silo, and no running silo
+    /// hosts any other peer.
+    /// </summary>
     private protected Task UntilVotersAreAsync(params (string Silo, long Peer)[] voters) => UntilAsync(
         () => Task.FromResult(Leader() is { } leader && Silos[leader].Hosted.SettledLeader()?.Membership is { } membership
             && membership.ConfState is { VotersOutgoing.Count: 0, Learners.Count: 0 }
@@ -131,7 +139,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
                 .SequenceEqual(voters.Where(voter => voter.Silo == silo)))),
         () => $"the voters are {string.Join(", ", voters)}: {Describe()}");
 
-    /// <summary>The silo of the leader, by the highest term.</summary>
+    /// <summary>Returns the silo of the leader with the highest term, or null if there is no leader.</summary>
     private protected string? Leader() => Five.Where(Silos.IsUp)
         .Select(silo => (Silo: silo, Leader: Silos[silo].Hosted.SettledLeader()))
         .Where(one => one.Leader is not null)
@@ -190,14 +198,14 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         () => Task.FromResult(text is null
             ? Silos[silo].Gateway.GetStatus().Notice is null
             : Silos[silo].Gateway.GetStatus().Notice?.Contains(text, StringComparison.Ordinal) == true),
-        () => $"{silo} says {text ?? "nothing"}: {Silos[silo].Gateway.GetStatus().Notice}");
+        () => $"the notice of {silo} contains {text ?? "nothing"}: {Silos[silo].Gateway.GetStatus().Notice}");
 
     private protected static async Task UntilAsync(Func<Task<bool>> holds, Func<string> what)
     {
         using var limit = new CancellationTokenSource(Patience);
         while (!await holds())
         {
-            Assert.False(limit.IsCancellationRequested, $"It never came to this: {what()}");
+            Assert.False(limit.IsCancellationRequested, $"Timed out waiting for this condition: {what()}");
             await Task.Delay(20);
         }
     }

@@ -5,16 +5,16 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Peers of a cluster come and go, by what operators ask of any silo.</summary>
+/// <summary>Tests membership changes that operators request through any silo of a cluster.</summary>
 public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     [Fact]
-    public async Task A_silo_that_has_lost_its_database_gets_a_new_peer_by_one_command()
+    public async Task A_silo_that_lost_its_database_gets_a_new_peer_with_one_command()
     {
         await LostDatabase.IsMadeUpForAsync(this, isAsked: true);
         Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync("c", Add("", replaces: 1, Guid.NewGuid()))).Error);
 
-        // The new ones are as good as the first: one comes back, and the group goes on with it and another.
+        // The new peers are full members: two of them form a quorum after one restarts.
         await Silos.StopAsync("a", "b");
         await Silos.StartAsync("a");
         await Silos.Joined("a").WaitAsync(Patience);
@@ -22,7 +22,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task A_watch_goes_on_while_its_silos_peer_comes_and_goes()
+    public async Task A_watch_continues_while_the_peer_on_its_silo_is_added_and_removed()
     {
         await ExtendAsync("d");
         await NoticeAsync("d", "One can be added");
@@ -54,7 +54,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task A_new_peer_that_has_nothing_yet_answers_nobody()
+    public async Task A_new_peer_without_state_does_not_serve_requests()
     {
         await ExtendAsync("d");
         var policy = new Command { PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } }, Identity = new Identity { Operator = true } };
@@ -63,7 +63,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await AddAsync("a", "d");
         await UntilAsync(
             () => Task.FromResult(Silos["d"].Peers.Any(peer => peer.Status is { Service: ServiceState.Running, Leader.IsNone: false })),
-            () => "the new peer runs, and hears its leader");
+            () => "the new peer is running and knows its leader");
         Assert.Null(PeerOf("d").Status.Membership.Find(PeerOf("d").Peer));
 
         var read = new Query { Serializable = true, GetConfig = new GetConfig { Key = "key" }, Identity = new Identity { Operator = true } };
@@ -73,7 +73,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task Three_become_five_and_three_again_and_each_silo_that_leaves_forgets_its_peer_by_itself()
+    public async Task A_group_grows_to_five_and_shrinks_to_three_and_each_removed_peer_is_deleted_automatically()
     {
         await ExtendAsync("d", "e");
         await AddAsync("d", "d");
@@ -86,7 +86,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await Silos.StartAsync("a", "b");
         await UntilToleratedAsync(5, 5, 2);
 
-        // One that is away when it is removed finds out when it is back.
+        // A silo that is offline when its peer is removed detects the removal after it restarts.
         await Silos.StopAsync("a");
         await RemoveAsync("d", 1);
         await RemoveAsync("d", 1);
@@ -100,7 +100,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await PutAsync("a", "shrunk");
         await UntilToleratedAsync(3, 3, 1);
 
-        // It starts without one, and may have one again, never the old one's id.
+        // The silo starts without a peer and can be given a new one. The old peer ID is never reused.
         await Silos.StopAsync("a");
         await Silos.StartAsync("a");
         await NoticeAsync("a", "One can be added");
@@ -109,7 +109,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task A_leaders_peer_moves_to_another_silo_and_one_that_is_dead_is_replaced_there()
+    public async Task The_leader_peer_and_a_dead_peer_can_be_replaced_by_peers_on_other_silos()
     {
         await ExtendAsync("d", "e");
         string leader = await LeaderAsync();
@@ -131,7 +131,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task The_only_voter_moves_too()
+    public async Task The_only_voter_can_be_moved_to_another_silo()
     {
         await ExtendAsync("d");
         string leader = await LeaderAsync();
@@ -145,7 +145,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task What_cannot_be_is_refused_by_name_and_changes_nothing()
+    public async Task An_invalid_change_is_rejected_with_a_specific_error_and_has_no_effect()
     {
         await ExtendAsync("d", "e");
         await Silos.StopAsync("e");
@@ -167,11 +167,11 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await RefusedAsync(leader, Add("d", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 4");
         await RefusedAsync(leader, Add("d", 4, Guid.NewGuid()), ErrorCode.PeerNotFound, "no voter");
 
-        // With one of three away, the other two are needed.
+        // With one of three voters offline, the quorum needs both of the others.
         await Silos.StopAsync(followers[0]);
         await UntilAsync(
             async () => (await AskAsync("d", Remove(PeerOf(followers[1]).Peer.Value))).Error == ErrorCode.QuorumAtRisk,
-            () => "removing what the quorum needs is refused");
+            () => "removing a voter that the quorum needs is rejected");
         Assert.Equal([1, 2, 3, 4], (await MembershipAsync()).Peers.Select(peer => peer.Id.Value));
     }
 
@@ -179,7 +179,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     public async Task A_second_replacement_waits_for_the_first()
     {
         await ExtendAsync("d", "e");
-        // The one that is to take the place never hears that it is a member, and doesn't catch up.
+        // The second replacement is requested while the first new peer may still be catching up.
         string leader = await LeaderAsync();
         long replaced = PeerOf(SilosInMemory.Ids.First(silo => silo != leader)).Peer.Value;
         Assert.Equal(4, await AddAsync("e", "d", replaces: replaced));
@@ -187,7 +187,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         Assert.Contains(second.Error, new[] { ErrorCode.PeerChangeInProgress, ErrorCode.PeerNotFound });
         await UntilAsync(
             async () => await MembershipAsync() is { Peers.Count: 3 } membership && membership.ConfState.Voters.Contains(new PeerId(4)),
-            () => "the first is done");
+            () => "the first replacement is complete");
     }
 
     private Task UntilToleratedAsync(int voters, int caughtUp, int tolerated) => UntilAsync(
@@ -195,7 +195,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
             .All(status => (status.Voters, status.VotersCaughtUp, status.FailuresTolerated) == (voters, caughtUp, tolerated))),
         () => $"{caughtUp} of {voters} voters have caught up, {tolerated} may be lost; "
             + string.Join(", ", Five.Where(Silos.IsUp).Select(silo => (silo, status: Silos[silo].Gateway.GetStatus()))
-                .Select(one => $"{one.silo} says {one.status.VotersCaughtUp} of {one.status.Voters}, {one.status.FailuresTolerated}")));
+                .Select(one => $"{one.silo} reports {one.status.VotersCaughtUp} of {one.status.Voters}, {one.status.FailuresTolerated}")));
 
     private async Task RefusedAsync(string asked, ClusterRequest request, ErrorCode code, string text)
     {

@@ -12,7 +12,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Silos of a cluster in one process, on databases of their own, with links that are method calls and can be cut.
+/// Runs the silos of a cluster in one process, each with its own database. The links between them are method calls and
+/// can be cut.
 /// </summary>
 internal sealed class SilosInMemory(PostgresServer server)
 {
@@ -26,50 +27,60 @@ internal sealed class SilosInMemory(PostgresServer server)
     private readonly Dictionary<string, string> _databases = [];
     private readonly ConcurrentDictionary<string, SiloFacts> _told = new(StringComparer.Ordinal);
 
-    /// <summary>In place of what the asked silo would say; null: let it say so itself.</summary>
+    /// <summary>
+    /// Intercepts a request before it is delivered. Returns a substitute response, or null to deliver the request.
+    /// </summary>
     public Func<string, string, ForwardedRequest, ForwardedAnswer?> Interfere { get; set; } = (_, _, _) => null;
 
-    /// <summary>From now on nobody else learns what the cluster is, or that it has been founded.</summary>
+    /// <summary>
+    /// Blocks bootstrap requests from all silos except <paramref name="founder"/>, so that they cannot learn the
+    /// cluster's identity or that it has been bootstrapped.
+    /// </summary>
     public void TellOfClusterOnly(string founder) => Interfere = (own, _, request) =>
         own != founder && request.Bootstrap is not null ? Failure(ErrorCode.NoQuorum) : null;
 
-    /// <summary>When the asked silo has answered, and before the asker hears it: what that hears; null: the answer.</summary>
+    /// <summary>
+    /// Intercepts a response after the target silo has processed the request. Returns a substitute response, or null to
+    /// deliver the real one.
+    /// </summary>
     public Func<string, string, ForwardedRequest, ForwardedAnswer?> Swallow { get; set; } = (_, _, _) => null;
 
-    /// <summary>Of all silos that are opened from then on, as is the next one.</summary>
+    /// <summary>The delay before lost peers are replaced. Applies to silos that are opened after it is set.</summary>
     public TimeSpan? ReplaceLostPeersAfter { get; set; }
 
-    /// <summary>Whether a message of that silo's is lost on its way.</summary>
+    /// <summary>Determines whether a message from the specified silo is dropped.</summary>
     public Func<string, Envelope, bool> Lose { get; set; } = (_, _) => false;
 
     public TimeSpan LeaderTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>What each silo is configured with.</summary>
+    /// <summary>Returns the silo list that each silo is configured with.</summary>
     public Func<string, string[]> Configured { get; set; } = _ => Ids;
 
     public ILoggerFactory Logs { get; set; } = NullLoggerFactory.Instance;
 
-    /// <summary>The operator vouches for the databases.</summary>
+    /// <summary>Simulates an operator confirming that the databases can be trusted.</summary>
     public bool TrustStorage { get; set; }
 
-    /// <summary>How many groups each silo is configured with.</summary>
+    /// <summary>Returns the number of groups that each silo is configured with.</summary>
     public Func<string, int> Groups { get; set; } = _ => 1;
 
-    /// <summary>What each silo is to make a new cluster of.</summary>
+    /// <summary>Returns the backup from which each silo restores a new cluster, or null for none.</summary>
     public Func<string, ClusterRestore?> Restore { get; set; } = _ => null;
 
-    /// <summary>The id of the key that each silo encrypts secret values with.</summary>
+    /// <summary>Returns the ID of the key that each silo uses to encrypt secret values.</summary>
     public Func<string, uint> SecretKey { get; set; } = _ => 0;
 
     public TimeSpan SpreadInterval { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Zero: as long as it is without a word.</summary>
+    /// <summary>The value for <see cref="SiloGroupOptions.FirstTurn"/>. Zero selects the default.</summary>
     public TimeSpan FirstTurn { get; set; }
 
-    /// <summary>More of them where a busy machine must not depose a leader.</summary>
+    /// <summary>
+    /// The election timeout in ticks. Tests increase it if machine load must not cause a leadership change.
+    /// </summary>
     public int ElectionTicks { get; set; } = 10;
 
-    /// <summary>Group 0 there.</summary>
+    /// <summary>Gets group 0 on the specified silo.</summary>
     public SiloGroup this[string silo] => _up[silo][0];
 
     public SiloGroups On(string silo) => _up[silo];
@@ -87,7 +98,8 @@ internal sealed class SilosInMemory(PostgresServer server)
             foreach (string other in _up.Keys.Where(other => other != silo))
             {
                 _up[other].LinkUp(silo);
-                // Again if it has told more meanwhile: a link's news come in their order.
+                // Repeat if the other silo has published newer facts in the meantime, because a link delivers updates
+                // in order.
                 SiloFacts? heard = null;
                 while (_told.TryGetValue(other, out SiloFacts? facts) && !ReferenceEquals(facts, heard))
                     group.FactsReceived(other, heard = facts);
@@ -114,7 +126,7 @@ internal sealed class SilosInMemory(PostgresServer server)
                 LazyCommitUs = 20_000,
                 WitnessIntervalUs = 20_000,
                 QuiesceElections = 2,
-                // All databases are on one server and one disk: whoever is handed the leadership waits for the same.
+                // All databases share one server and one disk, so transferring leadership would not avoid slow storage.
                 StorageBudgetElections = 0,
             },
             Witness = new WitnessOptions { Folder = WitnessFolderOf(silo), TrustStorage = TrustStorage },
@@ -133,7 +145,7 @@ internal sealed class SilosInMemory(PostgresServer server)
 
     public string WitnessFolderOf(string silo) => Path.Combine(_folder.FullName, silo);
 
-    /// <summary>As a kill would: what it has not stored is gone.</summary>
+    /// <summary>Stops the silos as if they were killed. Data that has not been persisted is lost.</summary>
     public async Task StopAsync(params string[] silos)
     {
         foreach (string silo in silos)
@@ -151,7 +163,7 @@ internal sealed class SilosInMemory(PostgresServer server)
         }
     }
 
-    /// <summary>Another, empty database from the next start on.</summary>
+    /// <summary>Drops the silo's database. The silo gets a new, empty database on its next start.</summary>
     public async Task LoseDatabaseAsync(string silo)
     {
         await server.DropDatabaseAsync(_databases[silo]);
@@ -183,7 +195,7 @@ internal sealed class SilosInMemory(PostgresServer server)
                 if (silo == own || !_up.ContainsKey(own))
                     continue;
                 other.FactsReceived(own, facts);
-                // It was stopped meanwhile: nothing comes over a link after its end.
+                // The silo was stopped in the meantime. A closed link must not deliver anything.
                 if (!_up.ContainsKey(own))
                     other.LinkLost(own);
             }
@@ -202,7 +214,10 @@ internal sealed class SilosInMemory(PostgresServer server)
         return Swallow(own, silo, request) ?? told;
     }
 
-    /// <summary>Again while nobody leads, as may be for a moment on a busy machine: for what may be done twice.</summary>
+    /// <summary>
+    /// Sends the request and retries while there is no leader, which can happen briefly on a busy machine. Use only for
+    /// idempotent requests.
+    /// </summary>
     public static async Task<CommandAnswer> ExecuteAsync(GroupGateway gateway, Command command)
     {
         long startedAt = Stopwatch.GetTimestamp();

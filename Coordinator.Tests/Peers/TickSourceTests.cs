@@ -11,7 +11,7 @@ public sealed class TickSourceTests
     private int _second;
 
     [Fact]
-    public void All_who_want_ticks_share_one_timer()
+    public void Subscribers_with_the_same_period_share_one_timer()
     {
         TickSource.Of(_time, Period).Add(First);
         TickSource.Of(_time, Period).Add(Second);
@@ -24,7 +24,7 @@ public sealed class TickSourceTests
     }
 
     [Fact]
-    public void Who_needs_none_gets_none_and_without_anybody_there_is_no_timer()
+    public void A_removed_subscriber_gets_no_ticks_and_the_timer_stops_without_subscribers()
     {
         TickSource source = TickSource.Of(_time, Period);
         source.Add(First);
@@ -42,7 +42,7 @@ public sealed class TickSourceTests
     }
 
     [Fact]
-    public void A_tick_that_comes_while_the_one_before_is_told_is_left_out()
+    public void A_tick_is_skipped_while_the_previous_tick_is_being_delivered()
     {
         var source = TickSource.Of(_time, Period);
         source.Add(Slow);

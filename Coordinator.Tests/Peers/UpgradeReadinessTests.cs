@@ -7,7 +7,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>What is confirmed is final: so it is refused for all groups or for none, and while any silo runs an earlier program.</summary>
+/// <summary>
+/// Tests the checks before an upgrade is confirmed. Confirmation is irreversible, so it applies to all groups or none,
+/// and is rejected while any silo runs an earlier version.
+/// </summary>
 public sealed class UpgradeReadinessTests
 {
     private const int Next = 100;
@@ -16,7 +19,7 @@ public sealed class UpgradeReadinessTests
     [Theory]
     [InlineData(10, "Silo c supports feature level 10, not 100: upgrade it first.")]
     [InlineData(0, "Silo c runs an earlier program: upgrade it first.")]
-    public void A_silo_without_a_peer_is_asked_too(int level, string why)
+    public void A_silo_without_a_peer_is_also_checked(int level, string why)
     {
         SiloLevel[] silos = [new("b", Next), new("c", level)];
         Assert.Equal(why, UpgradeReadiness.WhyNot(Next, silos, []));
@@ -25,7 +28,7 @@ public sealed class UpgradeReadinessTests
     }
 
     [Fact]
-    public void No_group_is_raised_while_another_one_would_refuse()
+    public void No_group_is_upgraded_while_another_group_would_reject_the_level()
     {
         Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: Next)]));
         Assert.Equal(
@@ -44,11 +47,11 @@ public sealed class UpgradeReadinessTests
     [InlineData(0, 10, false)]
     [InlineData(FeatureLevels.Known, FeatureLevels.Known, true)]
     [InlineData(FeatureLevels.Known, Next, false)]
-    public void A_silo_is_given_only_peers_whose_level_its_program_applies(int told, int level, bool applies) =>
+    public void A_silo_is_only_assigned_peers_whose_feature_level_it_supports(int told, int level, bool applies) =>
         Assert.Equal(applies, UpgradeReadiness.Applies(told, level));
 
     [Fact]
-    public void One_that_has_the_level_is_not_asked_again() =>
+    public void A_group_that_already_has_the_level_is_not_checked_again() =>
         Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(level: Next, possible: 0, silent: true)]));
 
     [Theory]
@@ -56,14 +59,14 @@ public sealed class UpgradeReadinessTests
     [InlineData(9, 9, FeatureLevels.Known)]
     [InlineData(FeatureLevels.Known, FeatureLevels.Known, FeatureLevels.Known)]
     [InlineData(FeatureLevels.Known + 1, FeatureLevels.Known + 1, FeatureLevels.Known + 1)]
-    public void Without_a_level_coordctl_confirms_what_is_possible_or_has_the_cluster_say_why_nothing_is(int level, int possible, int asked) =>
+    public void Coordctl_defaults_to_the_possible_level_or_requests_one_that_makes_the_cluster_report_why_not(int level, int possible, int asked) =>
         Assert.Equal(asked, ClusterCommands.LevelToConfirm(
             [Info(0, level, possible), Info(1, level + 1, level + 1)]));
 
     private static GroupInfo Info(int group, int level, int possible) =>
         new() { Group = group, Peers = [], FeatureLevel = level, PossibleFeatureLevel = possible };
 
-    /// <summary>Group 1, led by peer 1 on silo b, with another one on silo c.</summary>
+    /// <summary>Creates a view of group 1, with leader peer 1 on silo b and peer 2 on silo c.</summary>
     private static GroupView Group(int possible, int level = FeatureLevels.Known, bool silent = false, string state = "leader")
     {
         ClusterTransport transport = new()

@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace Coordinator.Tests.Postgres;
 
-/// <summary>Finds and runs PostgreSQL's programs, as another user when this one is root, which they refuse.</summary>
+/// <summary>
+/// Locates and runs the PostgreSQL programs. They cannot run as root, so they run as another user if the current user
+/// is root.
+/// </summary>
 internal static class PostgresPrograms
 {
     private const string User = "postgres";
@@ -20,7 +23,7 @@ internal static class PostgresPrograms
 
     public static ProcessStartInfo StartInfo(string program, params string[] arguments)
     {
-        // setpriv executes the program in its own place, so that the process id is the program's.
+        // setpriv replaces itself with the program, so the process ID is that of the program.
         string[] line = IsRoot
             ? ["setpriv", $"--reuid={User}", $"--regid={User}", "--init-groups", "--", program, .. arguments]
             : [program, .. arguments];
@@ -41,11 +44,11 @@ internal static class PostgresPrograms
         await process.WaitForExitAsync();
         if (process.ExitCode != 0)
         {
-            throw new InvalidOperationException($"{program} ended with {process.ExitCode}: {await output}{error}");
+            throw new InvalidOperationException($"{program} exited with code {process.ExitCode}: {await output}{error}");
         }
     }
 
-    /// <summary>Makes a new folder that the programs' user owns and can enter.</summary>
+    /// <summary>Creates a folder that is owned by and accessible to the user that runs the programs.</summary>
     public static async Task<string> CreateFolderAsync(string parent, string name)
     {
         string folder = Directory.CreateDirectory(Path.Combine(parent, name)).FullName;
@@ -89,6 +92,6 @@ internal static class PostgresPrograms
         return path.Concat(usual).FirstOrDefault(folder =>
                 File.Exists(Path.Combine(folder, "initdb")) && File.Exists(Path.Combine(folder, "postgres")))
             ?? throw new InvalidOperationException(
-                "These tests need PostgreSQL's programs initdb and postgres, in PATH or a usual folder.");
+                "These tests require the PostgreSQL programs initdb and postgres on the PATH or in a standard installation folder.");
     }
 }

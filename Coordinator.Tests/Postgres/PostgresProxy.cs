@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// Stands between a client and the server's socket, to hold back what either has sent, and to cut the client off
-/// while the server's side stays open and gets what was held.
+/// A proxy between a client and the server's socket. It can hold back data in either direction, and can disconnect the
+/// client while the server side stays open and receives the held data.
 /// </summary>
 public sealed class PostgresProxy : IAsyncDisposable
 {
@@ -15,7 +15,7 @@ public sealed class PostgresProxy : IAsyncDisposable
     private readonly string _serverSocket;
     private readonly Task _accepting;
 
-    /// <param name="port">0: a free one.</param>
+    /// <param name="port">The port to listen on, or 0 to use a free port.</param>
     public PostgresProxy(string serverSocket, int port = 0)
     {
         _serverSocket = serverSocket;
@@ -27,13 +27,15 @@ public sealed class PostgresProxy : IAsyncDisposable
 
     public int Port { get; }
 
-    /// <summary>Bytes that came from the clients, forwarded or not.</summary>
+    /// <summary>The number of bytes received from clients, whether or not they were forwarded.</summary>
     public long RequestedBytes => _links.Sum(link => link.RequestedBytes);
 
-    /// <summary>Bytes that came from the server, forwarded or not.</summary>
+    /// <summary>The number of bytes received from the server, whether or not they were forwarded.</summary>
     public long AnsweredBytes => _links.Sum(link => link.AnsweredBytes);
 
-    /// <summary>From now on, on the connections that are open now. New ones are not touched.</summary>
+    /// <summary>
+    /// Holds back further requests on the currently open connections. New connections are not affected.
+    /// </summary>
     public void HoldRequests() => ForEach(link => link.HoldRequests());
 
     public void HoldAnswers() => ForEach(link => link.HoldAnswers());
@@ -42,13 +44,13 @@ public sealed class PostgresProxy : IAsyncDisposable
 
     public void ReleaseAnswers() => ForEach(link => link.ReleaseAnswers());
 
-    /// <summary>Lets the answers pass that are held now; those that come after them are held.</summary>
+    /// <summary>Forwards the responses that are currently held, and continues to hold later ones.</summary>
     public void PassHeldAnswers() => ForEach(link => link.PassHeldAnswers());
 
-    /// <summary>Closes the client's side of the connections that are open now.</summary>
+    /// <summary>Closes the client side of the currently open connections.</summary>
     public void CutClients() => ForEach(link => link.CutClient());
 
-    /// <summary>Closes the server's side too where the client's was cut; what was held is lost.</summary>
+    /// <summary>Closes the server side of the connections whose client side was cut. Held data is discarded.</summary>
     public void DiscardCut()
     {
         for (int left = _links.Count; left > 0 && _links.TryDequeue(out Link? link); left--)
@@ -91,7 +93,8 @@ public sealed class PostgresProxy : IAsyncDisposable
                 try
                 {
                     await server.ConnectAsync(new UnixDomainSocketEndPoint(_serverSocket));
-                    // Listed before anything passes: whoever holds or cuts what is open holds or cuts it too.
+                    // Register the link before any data flows, so that holding or cutting the open connections includes
+                    // it.
                     var link = new Link(client, server);
                     _links.Enqueue(link);
                     link.Start();
@@ -105,7 +108,7 @@ public sealed class PostgresProxy : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // Disposed: the listener is closed.
+            // The listener was closed by disposal.
         }
     }
 
@@ -145,7 +148,7 @@ public sealed class PostgresProxy : IAsyncDisposable
 
         public long AnsweredBytes => Interlocked.Read(ref _answeredBytes);
 
-        // Whatever the client does once its requests are held, the server is to get them.
+        // Held requests must reach the server even if the client disconnects.
         public void HoldRequests()
         {
             _cut = true;
@@ -178,7 +181,7 @@ public sealed class PostgresProxy : IAsyncDisposable
 
         public void Dispose()
         {
-            // First, so that what is held never reaches it.
+            // Close the server side first, so that held data never reaches the server.
             _server.Dispose();
             _client.Dispose();
             Release();
@@ -209,7 +212,7 @@ public sealed class PostgresProxy : IAsyncDisposable
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
             {
-                // One side is gone: that is what proxies are for.
+                // One side has disconnected, which is expected.
             }
 
             ended();

@@ -5,9 +5,12 @@ using Npgsql;
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// A private PostgreSQL for the tests of a class, on a Unix socket, fsync on. They run one after the other, so each may stop,
-/// kill or restart it; the next one finds it running. Not for two callers at a time.
+/// A private PostgreSQL server for the tests of one class. It listens on a Unix socket and has fsync enabled.
 /// </summary>
+/// <remarks>
+/// The tests of a class run sequentially, so each can stop, kill or restart the server. It is running again for the
+/// next test. This class is not thread-safe.
+/// </remarks>
 public sealed class PostgresServer : IAsyncLifetime
 {
     private const string UserName = "coordinator_tests";
@@ -16,19 +19,22 @@ public sealed class PostgresServer : IAsyncLifetime
 
     private static readonly string Password = RandomNumberGenerator.GetHexString(32);
 
-    /// <summary>What initdb has made, once for all: that takes longer than most tests.</summary>
+    /// <summary>
+    /// The output of <c>initdb</c>, shared by all servers because <c>initdb</c> takes longer than most tests.
+    /// </summary>
     private static readonly Lazy<Task<string>> Template = new(MakeTemplateAsync);
 
-    // Silos tell servers apart by an identifier that initdb draws, and copies have the same one.
+    // Silos distinguish servers by the system identifier that initdb generates, and copies of the template share it.
     private bool _isApart;
 
-    /// <summary>Null: it is no standby.</summary>
+    /// <summary>The primary server if this server is a standby; otherwise, null.</summary>
     private PostgresServer? _primary;
     private string _folder = "";
     private Process? _process;
     private PostgresServer? _other;
 
-    // Kept: a new one for each database and each look would cost the server more than most tests do.
+    // The connection is reused, because opening one for each database and each check would cost more than most tests
+    // do.
     private NpgsqlConnection? _admin;
     private int _databases;
 
@@ -62,7 +68,7 @@ public sealed class PostgresServer : IAsyncLifetime
         Directory.Delete(_folder, recursive: true);
     }
 
-    /// <summary>A second one, for what has to be apart from the first. Made when a test first asks for it.</summary>
+    /// <summary>Returns a second, independent server, which is created on first use.</summary>
     public async Task<PostgresServer> OtherAsync()
     {
         if (_other is null)
@@ -74,7 +80,9 @@ public sealed class PostgresServer : IAsyncLifetime
         return _other;
     }
 
-    /// <summary>A physical standby of this server, which follows it asynchronously. For whoever disposes of it.</summary>
+    /// <summary>
+    /// Creates a physical standby that replicates this server asynchronously. The caller must dispose it.
+    /// </summary>
     public async Task<PostgresServer> MakeStandbyAsync()
     {
         PostgresServer standby = new() { _primary = this };
@@ -82,7 +90,7 @@ public sealed class PostgresServer : IAsyncLifetime
         return standby;
     }
 
-    /// <summary>A standby receives nothing from now on: it lacks what its primary writes later.</summary>
+    /// <summary>Stops replication to this standby, so that it misses later writes on the primary.</summary>
     public async Task LagAsync()
     {
         await ExecuteAsync("ALTER SYSTEM SET primary_conninfo = ''");
@@ -92,7 +100,7 @@ public sealed class PostgresServer : IAsyncLifetime
             await Task.Delay(20);
     }
 
-    /// <summary>A standby takes writes from now on, with what it has.</summary>
+    /// <summary>Promotes this standby, so that it accepts writes based on the data that it has received.</summary>
     public Task PromoteAsync() => ExecuteAsync("SELECT pg_promote()");
 
     public string ConnectionString(string database, string? host = null, int port = 5432) =>
@@ -105,7 +113,7 @@ public sealed class PostgresServer : IAsyncLifetime
             Password = Password,
         }.ConnectionString;
 
-    /// <summary>A new, empty database; the server is started if a test left it stopped.</summary>
+    /// <summary>Creates an empty database. Starts the server if a test left it stopped.</summary>
     public async Task<string> CreateDatabaseAsync()
     {
         string name = $"test{++_databases}";
@@ -113,13 +121,16 @@ public sealed class PostgresServer : IAsyncLifetime
         return name;
     }
 
-    /// <summary>Ends its sessions too. What stays would be synchronised file by file after every kill.</summary>
+    /// <summary>
+    /// Drops a database and ends its sessions. A leftover database would be synced file by file after every kill.
+    /// </summary>
     public Task DropDatabaseAsync(string name) => ExecuteAsync($"DROP DATABASE {name} WITH (FORCE)");
 
-    /// <summary>A connection of the test's own, past everything that is tested.</summary>
+    /// <summary>Opens a direct connection that bypasses the code under test.</summary>
     public async Task<NpgsqlConnection> ConnectAsync(string database)
     {
-        // Without the list of types, which would be read once for each database. A new database waits for the disk.
+        // Skip type loading, which would run once per database. The timeouts are long because creating a database waits
+        // for the disk.
         var connection = new NpgsqlConnection(
             ConnectionString(database)
             + ";Pooling=false;Server Compatibility Mode=NoTypeLoading;Timeout=120;Command Timeout=600");
@@ -127,7 +138,7 @@ public sealed class PostgresServer : IAsyncLifetime
         return connection;
     }
 
-    /// <summary>Starts the server unless it runs.</summary>
+    /// <summary>Starts the server if it is not running.</summary>
     public async Task StartAsync(params string[] settings)
     {
         long started = Stopwatch.GetTimestamp();
@@ -138,7 +149,7 @@ public sealed class PostgresServer : IAsyncLifetime
                 throw new TimeoutException($"PostgreSQL in {_folder} does not start.");
             }
 
-            // After a kill the old backends must be gone first; until then a start ends at once.
+            // After a kill, a new server exits immediately until the old backends have exited.
             if (_process is null or { HasExited: true })
             {
                 Launch(settings);
@@ -148,14 +159,14 @@ public sealed class PostgresServer : IAsyncLifetime
         }
     }
 
-    /// <summary>An orderly stop that ends all sessions.</summary>
+    /// <summary>Stops the server gracefully and ends all sessions.</summary>
     public Task StopAsync() => EndAsync("INT");
 
     public Task KillAsync() => EndAsync("KILL");
 
     /// <summary>
-    /// Changes one bit of a table's page on the disk, in the first row that was written there. It ends all sessions, and the
-    /// server has to read the page anew.
+    /// Flips one bit on disk in the first row of a table page. Restarts the server, which ends all sessions and forces
+    /// the page to be read again.
     /// </summary>
     public async Task DamageAsync(string database, string table, int page)
     {
@@ -225,7 +236,7 @@ public sealed class PostgresServer : IAsyncLifetime
 
     private async Task CopyAsync(PostgresServer primary)
     {
-        // Of a stopped server the files are all there is to copy.
+        // Copying the files is sufficient when the server is stopped.
         await primary.StopAsync();
         await PostgresPrograms.RunAsync("cp", "-Rp", primary.DataFolder, DataFolder);
         await File.AppendAllTextAsync(
@@ -281,7 +292,7 @@ public sealed class PostgresServer : IAsyncLifetime
             await command.ExecuteNonQueryAsync();
             return true;
         }
-        // The second: it has ended since with its server.
+        // InvalidOperationException means that the connection was closed when the server stopped.
         catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
         {
             await (_admin?.DisposeAsync() ?? ValueTask.CompletedTask);

@@ -2,12 +2,14 @@ using Npgsql;
 
 namespace Coordinator.Tests.Postgres;
 
-/// <summary>A database that goes back in time behind its peers' back: all that they have stored is put back as it was.</summary>
+/// <summary>
+/// Simulates a database rollback that the peers are unaware of, by restoring their rows to an earlier state.
+/// </summary>
 internal static class RowsPutBack
 {
     private static readonly string[] Tables = ["cluster", "silo", "peer", "log", "log_batch", "snapshot_chunk"];
 
-    /// <summary>A copy of all that is stored, as of one moment.</summary>
+    /// <summary>Saves a consistent copy of all stored rows.</summary>
     public static Task KeepAsync(NpgsqlConnection connection, string name) => ExecuteAsync(
         connection,
         $"BEGIN ISOLATION LEVEL REPEATABLE READ; DROP SCHEMA IF EXISTS {name} CASCADE; CREATE SCHEMA {name};"
@@ -18,7 +20,7 @@ internal static class RowsPutBack
         "BEGIN;" + string.Concat(Tables.Select(table =>
             $"TRUNCATE coordinator.{table}; INSERT INTO coordinator.{table} SELECT * FROM {name}.{table};")) + "COMMIT");
 
-    /// <summary>Those of one peer alone.</summary>
+    /// <summary>Restores the rows of a single peer.</summary>
     public static Task PutBackAsync(NpgsqlConnection connection, string name, long peer) => ExecuteAsync(
         connection,
         "BEGIN;" + string.Concat(Tables.Where(table => table is not ("cluster" or "silo")).Select(table =>

@@ -6,7 +6,10 @@ using Npgsql;
 
 namespace Coordinator.Tests.Postgres;
 
-/// <summary>Several silos of one machine use the PostgreSQL in one data folder, whoever comes, goes or dies.</summary>
+/// <summary>
+/// Tests that several silos on one machine share the PostgreSQL server in one data folder while silos start, stop or
+/// crash.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -24,14 +27,14 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
 
     public void Dispose()
     {
-        // Only one that has failed leaves a server.
+        // Only a failed test leaves a server running.
         using Postmaster? left = _home.FindPostmaster();
         left?.Kill();
         _timeout.Dispose();
     }
 
     [Fact]
-    public async Task Silos_that_start_together_make_one_server_and_the_last_to_leave_stops_it()
+    public async Task Silos_that_start_together_create_one_server_and_the_last_to_stop_shuts_it_down()
     {
         using DataFolder blank = new();
         using PrivatePostgres first = Open(folder: blank.Home.DataFolder);
@@ -86,7 +89,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     [Fact]
-    public async Task A_killed_silo_leaves_the_server_to_the_others()
+    public async Task The_server_keeps_running_for_the_other_silos_when_one_is_killed()
     {
         await using SiloProcess silo = SiloProcess.Start(_home);
         await silo.ReadyAsync();
@@ -101,7 +104,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     [Fact]
-    public async Task A_dead_postmaster_is_started_again_by_one_of_the_silos_for_all()
+    public async Task A_dead_postmaster_is_restarted_by_exactly_one_silo()
     {
         using RecordedLog log = new();
         PrivatePostgres[] silos = [Open(log), Open(log), Open(log)];
@@ -120,7 +123,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     [Fact]
-    public async Task A_socket_that_was_deleted_comes_back_at_the_same_address()
+    public async Task A_deleted_socket_is_recreated_at_the_same_address()
     {
         using RecordedLog log = new();
         using PrivatePostgres silo = Open(log);
@@ -136,7 +139,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_copy_of_the_folder_has_a_server_of_its_own_also_if_the_original_ran(bool ran)
+    public async Task A_copy_of_the_folder_gets_its_own_server_even_if_the_original_was_running(bool ran)
     {
         using PrivatePostgres original = Open();
         string address = await original.StartAsync(_timeout.Token);
@@ -166,7 +169,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     [Fact]
-    public async Task An_address_that_a_power_cut_has_emptied_is_chosen_anew()
+    public async Task A_new_address_is_chosen_when_a_power_failure_emptied_the_address_file()
     {
         await File.WriteAllTextAsync(Path.Combine(_home.DataFolder, "postgres.address"), "");
         using PrivatePostgres silo = Open();
@@ -181,7 +184,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
         using PrivatePostgres silo = Open(log);
         string address = await silo.StartAsync(_timeout.Token);
 
-        // While a silo uses the server its address cannot change.
+        // The address cannot change while a silo uses the server.
         Directory.Delete(SocketFolder(address), recursive: true);
         Directory.CreateDirectory(SocketFolder(address));
         await UntilAsync(() => Count(log, NotRestartedEvent) > 0);
@@ -194,7 +197,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
         Assert.NotEqual(address, another);
         await QueryAsync(another);
         await next.StopAsync();
-        Directory.Delete(SocketFolder(address)); // Empty, and still there.
+        Directory.Delete(SocketFolder(address)); // Succeeds only if the folder still exists and is empty.
     }
 
     private PrivatePostgres Open(RecordedLog? log = null, string? folder = null) => new(
@@ -206,7 +209,10 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
 
     private static async Task QueryAsync(string connectionString) => Assert.Equal(1, await ExecuteAsync(connectionString, "SELECT 1"));
 
-    /// <summary>A silo gives its server three seconds for an orderly stop, in which a busy disk may not write all that is left.</summary>
+    /// <summary>
+    /// Runs a checkpoint. A silo allows its server three seconds for a graceful stop, which may not be enough to write
+    /// all pending data to a busy disk.
+    /// </summary>
     private static async Task FlushAsync(string connectionString) => await ExecuteAsync(connectionString, "CHECKPOINT");
 
     private static async Task<object?> ExecuteAsync(string connectionString, string sql)
@@ -231,7 +237,9 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
         Assert.False(Directory.Exists(SocketFolder(address)));
     }
 
-    /// <summary>One for most tests, since each new one costs the making of a cluster.</summary>
+    /// <summary>
+    /// A data folder shared by most tests, because each new one requires creating a database cluster.
+    /// </summary>
     public sealed class DataFolder : IDisposable
     {
         public DataFolder() => Directory.CreateDirectory(Home.DataFolder);

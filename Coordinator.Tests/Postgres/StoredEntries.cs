@@ -4,11 +4,13 @@ namespace Coordinator.Tests.Postgres;
 
 internal static class StoredEntries
 {
-    /// <summary>Gives each entry a row of its own in the table <c>log</c>, where a test can change it.</summary>
+    /// <summary>SQL that moves each entry to its own row in the <c>log</c> table, where a test can modify it.</summary>
     public const string Unpack =
         "INSERT INTO coordinator.log SELECT * FROM coordinator.log_entry ON CONFLICT DO NOTHING; DELETE FROM coordinator.log_batch;";
 
-    /// <summary>The table or view that has all entries, in the schema that the database has.</summary>
+    /// <summary>
+    /// Returns the name of the table or view that contains all entries in the database's schema version.
+    /// </summary>
     public static async Task<string> AllAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand("SELECT to_regclass('coordinator.log_entry') IS NULL", connection);

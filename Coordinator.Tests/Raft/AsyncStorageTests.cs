@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Writing while sending: what waits for the own write, and what doesn't.</summary>
+/// <summary>Tests asynchronous storage writes, and which operations wait for the local write.</summary>
 public sealed class AsyncStorageTests
 {
     private static readonly PeerId One = new(1);
@@ -23,7 +23,7 @@ public sealed class AsyncStorageTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_entry_committed_by_the_others_is_applied_before_the_own_write_only_with_the_option(bool option)
+    public void An_entry_committed_by_other_peers_is_applied_before_the_local_write_only_with_the_option(bool option)
     {
         RawNode raft = Leader(option, out MemoryStorage storage);
         raft.Propose("x"u8.ToArray());
@@ -38,7 +38,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void A_membership_change_waits_for_the_own_write_even_with_the_option()
+    public void A_membership_change_waits_for_the_local_write_even_with_the_option()
     {
         RawNode raft = Leader(applyBeforeOwnWrite: true, out MemoryStorage storage);
         raft.Propose("x"u8.ToArray());
@@ -54,7 +54,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void After_the_change_is_written_later_entries_need_not_wait()
+    public void Later_entries_do_not_wait_once_the_membership_change_is_written()
     {
         RawNode raft = Leader(applyBeforeOwnWrite: true, out MemoryStorage storage);
         raft.ProposeConfChange(new ConfChange(ConfChangeType.AddLearnerNode, new PeerId(4)));
@@ -70,7 +70,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void Writes_go_out_one_after_the_other_without_waiting()
+    public void Writes_are_issued_without_waiting_for_earlier_writes()
     {
         RawNode raft = Leader(applyBeforeOwnWrite: false, out _);
 
@@ -84,7 +84,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void News_of_a_write_in_an_earlier_term_does_not_make_entries_stable_and_the_next_news_does()
+    public void A_write_response_from_an_earlier_term_does_not_make_entries_stable_but_the_next_one_does()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         raft.Step(Append(new Term(1), 0, 0, 1, 1, 1));
@@ -101,7 +101,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void Entries_replaced_while_they_are_written_stay_in_memory_until_their_own_write_returns()
+    public void Entries_replaced_during_a_write_stay_in_memory_until_their_own_write_completes()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         raft.Step(Append(new Term(1), 0, 0, 1));
@@ -118,7 +118,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void While_a_snapshot_is_written_nothing_is_applied_and_nobody_campaigns()
+    public void A_peer_neither_applies_entries_nor_campaigns_while_it_writes_a_snapshot()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         ConfState members = new() { Voters = RaftGroup.Ids(1, 3) };
@@ -146,7 +146,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void A_membership_change_applied_late_does_not_touch_the_configuration_of_a_newer_snapshot()
+    public void A_membership_change_applied_late_does_not_modify_the_configuration_of_a_newer_snapshot()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         ConfChangeV2 enter = new()
@@ -177,7 +177,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void Advance_is_refused()
+    public void Advance_throws_with_asynchronous_writes()
     {
         RawNode raft = Follower(out _);
 
@@ -185,7 +185,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void Without_asynchronous_writes_a_second_Ready_before_Advance_is_refused()
+    public void A_second_Ready_before_Advance_throws_without_asynchronous_writes()
     {
         RaftGroup group = new(1);
         group[1].Raft.Campaign();
@@ -195,7 +195,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void A_local_message_is_taken_from_the_own_storage_alone()
+    public void A_local_message_is_accepted_only_from_local_storage()
     {
         RawNode raft = Follower(out _);
 
@@ -220,7 +220,7 @@ public sealed class AsyncStorageTests
         });
     }
 
-    /// <summary>Leads term 1; its first entry is written, committed and applied.</summary>
+    /// <summary>Creates the leader of term 1, whose first entry is written, committed and applied.</summary>
     private static RawNode Leader(bool applyBeforeOwnWrite, out MemoryStorage storage)
     {
         RawNode raft = Follower(out storage, applyBeforeOwnWrite);

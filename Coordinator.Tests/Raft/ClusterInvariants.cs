@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>The safety properties of figure 3 of the Raft paper, checked as things happen.</summary>
+/// <summary>Checks the safety properties in figure 3 of the Raft paper as events occur.</summary>
 internal sealed class ClusterInvariants
 {
     private readonly Dictionary<Term, PeerId> _leaders = [];
@@ -21,9 +21,9 @@ internal sealed class ClusterInvariants
         RawNode raft = peer.Raft;
         if (_seen.TryGetValue(peer.Id, out var before))
         {
-            Assert.True(raft.Term >= before.Term, $"the term of {peer} went back from {before.Term}");
-            Assert.True(raft.CommitIndex >= before.Commit, $"the commit index of {peer} went back from {before.Commit}");
-            Assert.True(raft.AppliedIndex >= before.Applied, $"the applied index of {peer} went back from {before.Applied}");
+            Assert.True(raft.Term >= before.Term, $"the term of {peer} decreased from {before.Term}");
+            Assert.True(raft.CommitIndex >= before.Commit, $"the commit index of {peer} decreased from {before.Commit}");
+            Assert.True(raft.AppliedIndex >= before.Applied, $"the applied index of {peer} decreased from {before.Applied}");
         }
 
         _seen[peer.Id] = (raft.Term, raft.CommitIndex, raft.AppliedIndex);
@@ -37,7 +37,7 @@ internal sealed class ClusterInvariants
             $"two leaders in term {raft.Term}: {(raft.IsLeader ? _leaders[raft.Term] : default)} and {peer}");
     }
 
-    /// <summary>State Machine Safety: all apply the same entry at an index.</summary>
+    /// <summary>Checks State Machine Safety: all peers apply the same entry at each index.</summary>
     public void Applied(RandomPeer peer, in Entry entry)
     {
         if (entry.Index == _committed.Count + 1)
@@ -49,10 +49,10 @@ internal sealed class ClusterInvariants
         Entry first = _committed[(int)entry.Index - 1];
         Assert.True(
             first.Term == entry.Term && first.Data.Span.SequenceEqual(entry.Data.Span),
-            $"{peer} applied {entry.Term}/{entry.Index}, another peer {first.Term}/{first.Index}");
+            $"{peer} applied {entry.Term}/{entry.Index}, but another peer applied {first.Term}/{first.Index}");
     }
 
-    /// <summary>Log Matching: two logs with the same term at an index hold the same up to it.</summary>
+    /// <summary>Checks Log Matching: two logs with the same term at an index are identical up to that index.</summary>
     public static void CheckLogMatching(IReadOnlyList<RandomPeer> peers)
     {
         foreach (RandomPeer one in peers)
@@ -75,21 +75,21 @@ internal sealed class ClusterInvariants
             mustMatch |= a.Term == b.Term;
             Assert.True(
                 !mustMatch || (a.Term == b.Term && a.Data.Span.SequenceEqual(b.Data.Span)),
-                $"{which} match later but differ at {index}");
+                $"{which} match at a later index but differ at {index}");
         }
     }
 
-    /// <summary>Leader Completeness: a leader holds everything committed before it was elected.</summary>
+    /// <summary>Checks Leader Completeness: a leader has all entries that were committed before its election.</summary>
     private void CheckLeaderCompleteness(RandomPeer leader)
     {
         Assert.True(
             leader.Raft.LastIndex >= _committed.Count,
-            $"{leader} leads without the committed entry {_committed.Count}");
+            $"leader {leader} is missing committed entry {_committed.Count}");
         for (long index = leader.Storage.FirstIndex; index <= Math.Min(_committed.Count, leader.Storage.LastIndex); index++)
         {
             Assert.True(
                 leader.Storage.TermAt(index) == _committed[(int)index - 1].Term,
-                $"{leader} leads with another entry at {index}");
+                $"leader {leader} has a different entry at {index}");
         }
     }
 }

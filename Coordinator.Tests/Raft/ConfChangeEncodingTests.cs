@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Raft;
 public sealed class ConfChangeEncodingTests
 {
     [Fact]
-    public void The_empty_change_is_no_bytes_and_no_bytes_are_the_empty_change()
+    public void The_empty_change_encodes_to_zero_bytes_and_zero_bytes_decode_to_it()
     {
         Assert.True(new ConfChangeV2().Encode().IsEmpty);
         Assert.True(ConfChangeV2.Decode(default).LeavesJoint);
@@ -15,7 +15,7 @@ public sealed class ConfChangeEncodingTests
     [InlineData(ConfChangeTransition.Auto)]
     [InlineData(ConfChangeTransition.JointImplicit)]
     [InlineData(ConfChangeTransition.JointExplicit)]
-    public void A_change_is_decoded_as_it_was_encoded(ConfChangeTransition transition)
+    public void A_change_round_trips_through_its_encoding(ConfChangeTransition transition)
     {
         ConfChangeV2 change = new()
         {
@@ -38,7 +38,7 @@ public sealed class ConfChangeEncodingTests
     }
 
     [Fact]
-    public void A_context_alone_is_kept()
+    public void A_change_with_only_a_context_keeps_the_context()
     {
         ConfChangeV2 decoded = ConfChangeV2.Decode(new ConfChangeV2 { Context = new byte[] { 7 } }.Encode());
 
@@ -47,7 +47,7 @@ public sealed class ConfChangeEncodingTests
     }
 
     [Fact]
-    public void A_single_change_is_decoded_as_it_was_encoded()
+    public void A_single_change_round_trips_through_its_encoding()
     {
         ConfChange change = new(ConfChangeType.RemoveNode, new PeerId(3), new byte[] { 9 });
 
@@ -58,7 +58,7 @@ public sealed class ConfChangeEncodingTests
     }
 
     [Fact]
-    public void Every_shortened_or_foreign_encoding_is_refused()
+    public void Every_truncated_or_invalid_encoding_is_rejected()
     {
         byte[] bytes = new ConfChangeV2 { Changes = [new(ConfChangeType.AddNode, new PeerId(5))] }.Encode().ToArray();
         for (int length = 1; length < bytes.Length; length++)

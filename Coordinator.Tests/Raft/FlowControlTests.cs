@@ -3,14 +3,14 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// Pipelining and its limits: messages and bytes in flight, message size, uncommitted and unapplied bytes.
+/// Tests pipelining and its limits on in-flight messages and bytes, message size, and uncommitted and unapplied bytes.
 /// </summary>
 public sealed class FlowControlTests
 {
     private const int OneEntryAMessage = 0;
 
     [Fact]
-    public void A_leader_sends_on_without_waiting_for_answers()
+    public void A_leader_pipelines_appends_without_waiting_for_responses()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -26,7 +26,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void No_more_messages_are_in_flight_than_allowed()
+    public void In_flight_messages_do_not_exceed_the_limit()
     {
         RaftGroup group = new(3, o => o with { MaxInflightMessages = 3 });
         GroupPeer leader = group.Elect(1);
@@ -42,7 +42,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void An_acknowledgement_frees_all_messages_up_to_it()
+    public void An_acknowledgment_frees_all_in_flight_messages_up_to_its_index()
     {
         RaftGroup group = new(3, o => o with { MaxInflightMessages = 3 });
         GroupPeer leader = group.Elect(1);
@@ -54,13 +54,14 @@ public sealed class FlowControlTests
         leader.Work();
         leader.Raft.Step(Acknowledge(leader, 3));
 
-        // Entries 2 and 3 arrived, 4 is out: there is room for two messages, of which the first takes all the rest.
+        // Entries 2 and 3 have arrived and entry 4 is in flight. Two more messages fit, and the first carries all
+        // remaining entries.
         Message next = leader.Work().Single(m => m.To.Value == 2 && m.Entries.Count > 0);
         Assert.Equal((5, 11), (next.Entries[0].Index, next.Entries.Last.Index));
     }
 
     [Fact]
-    public void No_more_bytes_are_in_flight_than_allowed()
+    public void In_flight_bytes_do_not_exceed_the_limit()
     {
         RaftGroup group = new(3, o => o with { MaxInflightBytes = 250, MaxMessageBytes = 200 });
         GroupPeer leader = group.Elect(1);
@@ -70,12 +71,12 @@ public sealed class FlowControlTests
             leader.Raft.Propose(new byte[100]);
         }
 
-        // The message that reaches the limit is the last.
+        // The message that reaches the limit is the last one sent.
         Assert.Equal(3, leader.Work().Count(m => m.To.Value == 2));
     }
 
     [Fact]
-    public void With_everything_in_flight_lost_replication_goes_on_after_heartbeats()
+    public void Replication_resumes_after_heartbeats_when_all_in_flight_messages_are_lost()
     {
         RaftGroup group = new(3, o => o with { MaxInflightMessages = 2 });
         GroupPeer leader = group.Elect(1);
@@ -110,7 +111,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void A_probing_leader_has_one_append_out_at_a_time()
+    public void A_probing_leader_has_only_one_append_in_flight()
     {
         RaftGroup group = new(3);
         group.Isolate(3);
@@ -128,7 +129,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void A_peer_reported_unreachable_is_probed_and_replicates_again_once_it_answers()
+    public void A_peer_reported_unreachable_is_probed_and_replicates_again_once_it_responds()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -143,7 +144,7 @@ public sealed class FlowControlTests
     [Theory]
     [InlineData(SnapshotStatus.Finished, 6)]
     [InlineData(SnapshotStatus.Failed, 2)]
-    public void A_reported_snapshot_resumes_probing_after_it_or_where_it_was(SnapshotStatus status, long next)
+    public void After_a_snapshot_report_probing_resumes_after_the_snapshot_or_at_the_previous_index(SnapshotStatus status, long next)
     {
         RaftGroup group = new(3);
         GroupPeer leader = WithPendingSnapshot(group);
@@ -156,7 +157,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void A_snapshot_is_not_sent_to_a_peer_that_is_silent()
+    public void A_snapshot_is_not_sent_to_an_unresponsive_peer()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         GroupPeer leader = group.Elect(1);
@@ -178,7 +179,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void Proposals_past_the_uncommitted_limit_are_refused_and_taken_again_once_entries_are_applied()
+    public void Proposals_beyond_the_uncommitted_limit_are_rejected_until_entries_are_applied()
     {
         RaftGroup group = new(3, o => o with { MaxUncommittedBytes = 100 });
         GroupPeer leader = group.Elect(1);
@@ -192,7 +193,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void One_proposal_of_any_size_fits_an_empty_tail()
+    public void One_proposal_of_any_size_is_accepted_when_nothing_is_uncommitted()
     {
         RaftGroup group = new(3, o => o with { MaxUncommittedBytes = 100 });
 
@@ -200,7 +201,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void A_batch_past_the_uncommitted_limit_is_refused_as_a_whole()
+    public void A_batch_beyond_the_uncommitted_limit_is_rejected_entirely()
     {
         RaftGroup group = new(3, o => o with { MaxUncommittedBytes = 100 });
         GroupPeer leader = group.Elect(1);
@@ -214,7 +215,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void No_more_committed_bytes_are_handed_out_than_allowed_until_they_are_applied()
+    public void Committed_entries_are_delivered_in_batches_within_the_byte_limit()
     {
         RaftGroup group = new(1, o => o with { MaxCommittedBytesPerReady = 120 });
         RawNode raft = group.Elect(1).Raft;
@@ -237,7 +238,7 @@ public sealed class FlowControlTests
     }
 
     [Fact]
-    public void Stamps_travel_beside_the_payload_to_every_peer()
+    public void Timestamps_are_replicated_with_the_payload_to_every_peer()
     {
         RaftGroup group = new(3);
         group.Elect(1).Raft.Propose("x"u8.ToArray(), stamp: 42);
@@ -251,7 +252,7 @@ public sealed class FlowControlTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void A_network_that_reorders_does_not_make_a_leader_send_its_window_again_and_again(int seed)
+    public void Message_reordering_does_not_make_a_leader_resend_its_window_repeatedly(int seed)
     {
         const int entries = 160;
         RaftGroup group = new(3, o => o with { MaxMessageBytes = OneEntryAMessage });
@@ -270,7 +271,9 @@ public sealed class FlowControlTests
         Assert.Equal(leader.LogTerms, group[3].LogTerms);
     }
 
-    /// <summary>Any message may overtake any other.</summary>
+    /// <summary>
+    /// Delivers messages in random order until the group is idle, and returns the number of appends to peer 3.
+    /// </summary>
     private static int AppendsUntilRest(RaftGroup group, Random random)
     {
         int appends = 0;
@@ -292,7 +295,7 @@ public sealed class FlowControlTests
 
             int next = random.Next(waiting.Count);
             appends += waiting[next] is { Type: MessageType.App, To.Value: 3 } ? 1 : 0;
-            Assert.True(appends < 1_000_000, "the leader never comes to rest");
+            Assert.True(appends < 1_000_000, "the leader never becomes idle");
             group.Deliver(waiting[next]);
             waiting.RemoveAt(next);
         }

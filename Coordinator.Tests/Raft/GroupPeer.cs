@@ -3,7 +3,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>One peer of a <see cref="RaftGroup"/>: writes and applies at once whatever it is handed.</summary>
+/// <summary>One peer of a <see cref="RaftGroup"/>, which writes and applies all work immediately.</summary>
 internal sealed class GroupPeer
 {
     private readonly Func<RaftOptions, RaftOptions> _configure;
@@ -22,18 +22,18 @@ internal sealed class GroupPeer
 
     public RawNode Raft { get; private set; }
 
-    /// <summary>What was applied, in order.</summary>
+    /// <summary>The applied entries, in order.</summary>
     public List<Entry> Applied { get; } = [];
 
     public List<ReadState> Reads { get; } = [];
 
     public ConfState Members { get; private set; } = new();
 
-    /// <summary>The payloads applied, as text, without the empty entries of new leaders.</summary>
+    /// <summary>The applied payloads as text, excluding the empty entries of new leaders.</summary>
     public string AppliedText => string.Join(' ', Applied.Where(e => e.Type == EntryType.Normal && !e.Data.IsEmpty)
         .Select(e => Encoding.UTF8.GetString(e.Data.Span)));
 
-    /// <summary>The terms of all entries in the log, as the figures of the paper write them.</summary>
+    /// <summary>The terms of all log entries, in the notation of the Raft paper's figures.</summary>
     public string LogTerms => string.Join(' ', LogEntries().Select(e => e.Term.Value));
 
     public IEnumerable<Entry> LogEntries()
@@ -42,7 +42,7 @@ internal sealed class GroupPeer
         return entries;
     }
 
-    /// <summary>Loses everything but its storage.</summary>
+    /// <summary>Restarts the peer, discarding everything except its storage.</summary>
     public void Restart()
     {
         Applied.Clear();
@@ -51,7 +51,7 @@ internal sealed class GroupPeer
 
     public ProposalResult Propose(string text) => Raft.Propose(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>Does the work of one Ready and returns the messages for others.</summary>
+    /// <summary>Processes one Ready and returns the messages for other peers.</summary>
     public IReadOnlyList<Message> Work()
     {
         Ready ready = Raft.Ready();

@@ -2,11 +2,11 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>The log in memory, at the seams of its chunks and at its ends.</summary>
+/// <summary>Tests the in-memory log at its chunk boundaries and at both ends.</summary>
 public sealed class MemoryStorageTests
 {
     [Fact]
-    public void An_empty_log_begins_at_1_after_term_0()
+    public void An_empty_log_starts_at_index_1_after_term_0()
     {
         MemoryStorage storage = new();
 
@@ -33,7 +33,7 @@ public sealed class MemoryStorageTests
     }
 
     [Fact]
-    public void A_slice_keeps_showing_what_it_showed()
+    public void A_slice_is_not_affected_by_later_appends_and_compaction()
     {
         MemoryStorage storage = new();
         storage.Append(Entries(1, 300, term: 1));
@@ -60,7 +60,7 @@ public sealed class MemoryStorageTests
     }
 
     [Fact]
-    public void Appending_what_is_compacted_is_skipped()
+    public void Appending_already_compacted_entries_skips_them()
     {
         MemoryStorage storage = new();
         storage.Append(Entries(1, 10));
@@ -75,7 +75,7 @@ public sealed class MemoryStorageTests
     }
 
     [Fact]
-    public void A_gap_is_refused()
+    public void An_append_that_leaves_a_gap_is_rejected()
     {
         MemoryStorage storage = new();
         storage.Append(Entries(1, 2));
@@ -116,7 +116,7 @@ public sealed class MemoryStorageTests
     }
 
     [Fact]
-    public void A_snapshot_to_send_is_taken_of_what_is_in_the_log()
+    public void A_snapshot_can_be_created_only_for_a_newer_index_within_the_log()
     {
         MemoryStorage storage = new();
         Assert.Null(storage.Snapshot());
@@ -136,10 +136,10 @@ public sealed class MemoryStorageTests
     [InlineData(3, 8, 4, 10)]
     [InlineData(5, 1, 6, 5)]
     [InlineData(6, 0, 6, 5)]
-    public void A_stored_peer_is_loaded_with_the_tail_before_its_snapshot(
+    public void Loading_keeps_the_log_entries_that_precede_the_snapshot(
         long firstStored, int count, long firstIndex, long lastIndex)
     {
-        // With a tail, the first stored entry stands for what precedes the log.
+        // If entries precede the snapshot, the first stored entry supplies only the term before the log.
         bool tail = count > 0 && firstStored <= 5;
         Snapshot snapshot = new(5, new Term(1), new ConfState(), default);
 
@@ -154,7 +154,7 @@ public sealed class MemoryStorageTests
     [Theory]
     [InlineData(1, 3)]
     [InlineData(7, 2)]
-    public void A_stored_log_that_does_not_meet_its_snapshot_is_refused(long firstStored, int count)
+    public void A_stored_log_that_is_not_contiguous_with_its_snapshot_is_rejected(long firstStored, int count)
     {
         Snapshot snapshot = new(5, new Term(1), new ConfState(), default);
 
@@ -166,7 +166,7 @@ public sealed class MemoryStorageTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void A_long_random_use_agrees_with_a_plain_list(int seed)
+    public void A_long_random_sequence_of_operations_matches_a_list_model(int seed)
     {
         Random random = new(seed);
         MemoryStorage storage = new();
@@ -214,10 +214,10 @@ public sealed class MemoryStorageTests
     [InlineData(23, 1)]
     [InlineData(24, 2)]
     [InlineData(long.MaxValue, 5)]
-    public void A_read_is_cut_to_a_size_in_bytes_but_holds_one_entry_at_least(long maxBytes, int count)
+    public void A_read_is_limited_in_bytes_but_returns_at_least_one_entry(long maxBytes, int count)
     {
         MemoryStorage storage = new();
-        // Type 2, term 2, index 2, and data 1 + 1 + 4: 12 bytes each.
+        // Each entry has 12 bytes: 2 for the type, 2 for the term, 2 for the index, and 1 + 1 + 4 for the data.
         storage.Append([.. Enumerable.Range(1, 5).Select(i => new Entry(new Term(1), i, EntryType.Normal, new byte[4]))]);
 
         Assert.Equal(count, storage.Entries(1, 6, maxBytes).Count);

@@ -3,8 +3,8 @@ using Coordinator.Tests.Conformance;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// Transcripts of the project's own, in the format of the public ones, for what those don't cover. Files in
-/// <c>Transcripts</c> are run whatever their names.
+/// Runs the project's own transcripts, which use the format of the public transcripts and cover additional cases. Every
+/// file in <c>Transcripts</c> is run, regardless of its name.
 /// </summary>
 public sealed class OwnTranscriptTests
 {

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Figures 7 and 8 of the Raft paper, played.</summary>
+/// <summary>Reproduces Figures 7 and 8 of the Raft paper.</summary>
 public sealed class PaperFigureTests
 {
     private static readonly long[] Figure7Leader = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
@@ -14,9 +14,9 @@ public sealed class PaperFigureTests
     [InlineData("d: two too many of a later term", new long[] { 1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7 })]
     [InlineData("e: missing and too many", new long[] { 1, 1, 1, 4, 4, 4, 4 })]
     [InlineData("f: leader of terms 2 and 3, which committed nothing", new long[] { 1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3 })]
-    public void Figure_7_the_leader_of_term_8_brings_every_follower_into_line(string which, long[] follower)
+    public void Figure_7_the_leader_of_term_8_makes_every_followers_log_match_its_own(string which, long[] follower)
     {
-        // The third log makes a quorum with the leader, whoever the follower would vote for.
+        // The third peer forms a quorum with the leader, regardless of the follower's vote.
         RaftGroup group = RaftGroup.WithLogs([Figure7Leader, follower, Figure7Leader]);
         SetAll(group, 3, new HardState(new Term(7), PeerId.None, 0));
 
@@ -34,7 +34,8 @@ public sealed class PaperFigureTests
 
         group.Heal();
         group.Isolate(1);
-        // In term 4 S2 and S3 have voted already; in term 5 they, and S4, vote for S5: its last term is 3, theirs 2.
+        // S2 and S3 have already voted in term 4. In term 5, they and S4 vote for S5, whose last term (3) is higher
+        // than theirs (2).
         group[5].Raft.Campaign();
         group.Settle();
         group.Elect(5);
@@ -67,8 +68,9 @@ public sealed class PaperFigureTests
     }
 
     /// <summary>
-    /// (a) S1 led term 2 and got its entry to S2 alone. (b) S5 led term 3 and kept its entry to itself. (c) S1 leads
-    /// term 4 and gets the entry of term 2 to S3 too, so that a majority holds it, but not its own one of term 4.
+    /// Builds Figure 8 up to step (c). (a) S1 leads term 2 and replicates its entry only to S2. (b) S5 leads term 3 and
+    /// replicates its entry to no other peer. (c) S1 leads term 4 and replicates the term 2 entry to S3, so that a
+    /// majority has it, but it does not replicate its own term 4 entry.
     /// </summary>
     private static RaftGroup Figure8UpToC()
     {
@@ -81,7 +83,7 @@ public sealed class PaperFigureTests
             && m.Entries[0].Term == new Term(4)
             && group[(int)m.To.Value].Raft.LastIndex == 2;
         group.Elect(1);
-        // S2 holds the entry of term 2 since then, and says so.
+        // S2 acknowledges the term 2 entry that it has had since step (a).
         group[1].Raft.Step(new Message
         {
             Type = MessageType.AppResp,
@@ -95,7 +97,8 @@ public sealed class PaperFigureTests
         Assert.Equal(["1 2 4", "1 2", "1 2", "1", "1 3"], Enumerable.Range(1, 5).Select(id => group[id].LogTerms));
         Assert.Equal(2, group[1].ProgressOf(2).Match);
         Assert.Equal(2, group[1].ProgressOf(3).Match);
-        // The rule: on a majority, but of an older term, so not committed by counting (§5.4.2).
+        // The entry is on a majority but belongs to an older term, so it is not committed by counting replicas
+        // (§5.4.2).
         Assert.Equal(1, group[1].Raft.CommitIndex);
         return group;
     }

@@ -2,11 +2,11 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Changes of membership: §6 of the paper, §4 of the thesis.</summary>
+/// <summary>Tests membership changes (§6 of the Raft paper and §4 of the thesis).</summary>
 public sealed class PaperMembershipTests
 {
     [Fact]
-    public void What_is_committed_may_be_learned_from_anybody_whose_entry_is_the_same()
+    public void A_commit_index_can_be_learned_from_any_peer_if_the_entry_matches()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -26,7 +26,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_membership_says_what_a_change_makes_of_it_or_why_not()
+    public void TryApply_returns_the_new_membership_or_the_reason_for_rejection()
     {
         var three = new ConfState { Voters = [new(1), new(2), new(3)] };
 
@@ -52,7 +52,7 @@ public sealed class PaperMembershipTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_newcomer_catches_up_by_the_log_or_by_a_snapshot_in_which_it_is_a_member(bool bySnapshot)
+    public void A_new_peer_catches_up_from_the_log_or_from_a_snapshot_that_includes_it(bool bySnapshot)
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -75,7 +75,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void Only_one_change_is_under_way_at_a_time()
+    public void Only_one_change_is_in_progress_at_a_time()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -85,7 +85,7 @@ public sealed class PaperMembershipTests
         group.Settle();
 
         Assert.Equal([1, 2, 3, 4], leader.Members.Voters.Select(id => id.Value));
-        // The refused change is an empty entry in its place.
+        // The rejected change is replaced by an empty entry.
         Assert.Equal((EntryType.Normal, 0), (leader.Applied[2].Type, leader.Applied[2].Data.Length));
     }
 
@@ -107,7 +107,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_new_leader_takes_no_change_before_the_tail_it_found_is_applied()
+    public void A_new_leader_accepts_no_change_until_its_inherited_entries_are_applied()
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 1], [1], []]);
         group.Lose = m => m.Type is MessageType.App && m.To.Value != 1;
@@ -124,7 +124,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void Leaving_a_joint_configuration_that_is_none_is_refused()
+    public void Leaving_a_joint_configuration_is_rejected_if_the_configuration_is_not_joint()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -168,7 +168,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void Bytes_that_are_no_change_never_enter_the_log_as_one()
+    public void An_undecodable_change_never_enters_the_log_as_a_change()
     {
         RaftGroup group = new(3, o => o with { DisableConfChangeValidation = true });
         GroupPeer leader = group.Elect(1);
@@ -193,7 +193,7 @@ public sealed class PaperMembershipTests
         group.Isolate(3);
         leader.Raft.ApplyConfChange(Replace(2, 4, ConfChangeTransition.JointExplicit));
 
-        // (1 3 4) & (1 2 3): 1 and 4 are a majority of the first alone.
+        // In (1 3 4) & (1 2 3), peers 1 and 4 are a majority of only the first set.
         leader.Propose("x");
         leader.Work();
         leader.Raft.Step(Acknowledge(4, 2, leader));
@@ -204,7 +204,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_leader_leaves_an_implicit_joint_configuration_by_itself()
+    public void A_leader_leaves_an_implicit_joint_configuration_automatically()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -217,7 +217,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_leader_leaves_it_also_when_a_transfer_stood_in_the_way_and_nobody_writes()
+    public void An_idle_leader_leaves_an_implicit_joint_configuration_after_a_failed_transfer()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -233,7 +233,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_new_leader_leaves_the_joint_configuration_that_it_found()
+    public void A_new_leader_leaves_an_inherited_joint_configuration()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -253,7 +253,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_voter_made_a_learner_keeps_its_vote_until_the_joint_configuration_is_left()
+    public void A_voter_demoted_to_learner_keeps_its_vote_until_the_joint_configuration_is_left()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -316,7 +316,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_removed_leader_told_to_stay_takes_no_proposals()
+    public void A_removed_leader_that_is_configured_not_to_step_down_accepts_no_proposals()
     {
         RaftGroup group = new(3, o => o with { StepDownOnRemoval = false });
         GroupPeer leader = group.Elect(1);
@@ -328,7 +328,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_smaller_quorum_commits_at_once_what_it_already_holds()
+    public void A_smaller_quorum_immediately_commits_the_entries_that_it_already_has()
     {
         RaftGroup group = new(4);
         GroupPeer leader = group.Elect(1);
@@ -338,12 +338,13 @@ public sealed class PaperMembershipTests
         leader.Propose("x");
         group.Settle();
 
-        // On 1 and 2 of (1 2 3), no majority of (1 2 3 4): committed once the change is applied.
+        // Peers 1 and 2 have the entry. They are a majority of (1 2 3) but not of (1 2 3 4), so it commits when the
+        // change is applied.
         Assert.Equal(3, leader.Raft.CommitIndex);
     }
 
     [Fact]
-    public void An_answer_of_a_stranger_is_refused()
+    public void A_response_from_an_unknown_peer_is_rejected()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -352,7 +353,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void Applying_a_change_that_cannot_be_is_fatal()
+    public void Applying_an_invalid_change_is_fatal()
     {
         RaftGroup group = new(1);
 
@@ -362,7 +363,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_restart_finds_the_membership_that_was_stored()
+    public void A_restart_restores_the_stored_membership()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>The rules of the Raft paper on replication and commitment: §5.3, §5.4.2, §5.5, §7, one test each.</summary>
+/// <summary>Tests each replication and commit rule of the Raft paper (§5.3, §5.4.2, §5.5 and §7).</summary>
 public sealed class PaperReplicationTests
 {
     private static readonly PeerId One = new(1);
@@ -82,7 +82,7 @@ public sealed class PaperReplicationTests
     [InlineData(2, 2, false, 0)]
     [InlineData(1, 2, true, 1)]
     [InlineData(2, 3, true, 2)]
-    public void A_follower_refuses_entries_unless_it_holds_the_one_before(long term, long index, bool refused, long hint)
+    public void A_follower_rejects_entries_unless_it_has_the_preceding_entry(long term, long index, bool refused, long hint)
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 2], [], []]);
 
@@ -98,7 +98,7 @@ public sealed class PaperReplicationTests
     [InlineData(1, 1, new long[] { 3, 4 }, "1 3 4")]
     [InlineData(0, 0, new long[] { 1 }, "1 2")]
     [InlineData(0, 0, new long[] { 3 }, "3")]
-    public void A_conflicting_entry_takes_all_after_it_away_and_a_known_one_takes_nothing(
+    public void A_conflicting_entry_truncates_the_log_and_a_matching_entry_does_not(
         long term, long index, long[] terms, string log)
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 2], [], []]);
@@ -182,7 +182,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void Logs_that_hold_the_same_term_at_an_index_hold_the_same_up_to_there()
+    public void Logs_with_the_same_term_at_an_index_are_identical_up_to_that_index()
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 1, 4, 4], [1, 2, 2], [1, 1, 3, 3, 3]]);
         group[1].Raft.Campaign();
@@ -194,7 +194,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void Finding_where_a_long_diverged_log_matches_takes_a_message_a_term_not_an_entry()
+    public void Finding_the_match_point_of_a_diverged_log_takes_one_message_per_term_not_per_entry()
     {
         long[] own = [.. Enumerable.Repeat(1L, 10), .. Enumerable.Repeat(5L, 500)];
         long[] other = [.. Enumerable.Repeat(1L, 10), .. Enumerable.Repeat(2L, 300), .. Enumerable.Repeat(3L, 100)];
@@ -225,7 +225,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void A_follower_behind_the_compacted_log_gets_a_snapshot_and_goes_on_from_it()
+    public void A_follower_behind_the_compacted_log_gets_a_snapshot_and_continues_from_it()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -247,7 +247,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void A_snapshot_whose_last_entry_is_in_the_log_leaves_the_log_alone()
+    public void A_snapshot_whose_last_entry_is_in_the_log_does_not_change_the_log()
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 1, 1], [], []]);
 

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>The rules of the Raft paper on terms and elections: §5.1, §5.2, §5.4.1, one test each.</summary>
+/// <summary>Tests each rule of the Raft paper on terms and elections (§5.1, §5.2 and §5.4.1).</summary>
 public sealed class PaperTermAndElectionTests
 {
     private static readonly PeerId One = new(1);
@@ -13,7 +13,7 @@ public sealed class PaperTermAndElectionTests
     [InlineData(RaftState.Follower)]
     [InlineData(RaftState.Candidate)]
     [InlineData(RaftState.Leader)]
-    public void A_peer_that_sees_a_higher_term_adopts_it_and_follows(RaftState state)
+    public void A_peer_that_sees_a_higher_term_adopts_it_and_becomes_a_follower(RaftState state)
     {
         RaftGroup group = InState(state);
 
@@ -66,7 +66,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_follower_that_hears_no_leader_for_an_election_time_out_campaigns()
+    public void A_follower_campaigns_after_an_election_timeout_without_a_leader()
     {
         RaftGroup group = new(3);
 
@@ -78,7 +78,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_follower_that_hears_its_leader_stays_a_follower()
+    public void A_follower_that_receives_heartbeats_stays_a_follower()
     {
         RaftGroup group = new(3);
         group.Elect(1);
@@ -94,7 +94,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_candidate_raises_its_term_votes_for_itself_and_asks_all_others()
+    public void A_candidate_increments_its_term_votes_for_itself_and_requests_all_other_votes()
     {
         RaftGroup group = new(3);
 
@@ -140,7 +140,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_candidate_that_a_majority_refuses_follows_again()
+    public void A_candidate_that_a_majority_rejects_becomes_a_follower()
     {
         RaftGroup group = new(3);
         group[1].Raft.Campaign();
@@ -175,7 +175,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_vote_leaves_only_after_it_is_durable()
+    public void A_vote_is_sent_only_after_it_is_durable()
     {
         RaftGroup group = new(3, o => o with { AsyncStorageWrites = true });
 
@@ -189,7 +189,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_candidate_that_hears_the_leader_of_its_term_follows()
+    public void A_candidate_that_receives_a_heartbeat_for_its_term_becomes_a_follower()
     {
         RaftGroup group = InState(RaftState.Candidate);
 
@@ -206,7 +206,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void A_candidate_without_outcome_campaigns_again_after_a_time_out()
+    public void A_candidate_campaigns_again_after_an_election_times_out()
     {
         RaftGroup group = InState(RaftState.Candidate);
 
@@ -217,7 +217,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void Election_time_outs_are_spread_over_one_to_two_time_outs()
+    public void Randomized_election_timeouts_range_from_one_to_two_base_timeouts()
     {
         RaftGroup group = new(1);
         HashSet<int> drawn = [];
@@ -231,7 +231,7 @@ public sealed class PaperTermAndElectionTests
     }
 
     [Fact]
-    public void Peers_with_one_seed_draw_different_time_outs_and_the_same_in_every_run()
+    public void Peers_with_the_same_seed_draw_different_but_reproducible_timeouts()
     {
         static int[] Draw(int id)
         {
@@ -266,7 +266,7 @@ public sealed class PaperTermAndElectionTests
     [InlineData(new long[] { 1, 1 }, 2, 1, true)]
     [InlineData(new long[] { 2 }, 1, 1, false)]
     [InlineData(new long[] { 2 }, 1, 9, false)]
-    public void A_vote_goes_only_to_a_log_at_least_as_up_to_date(long[] own, long term, long index, bool granted)
+    public void A_vote_is_granted_only_to_a_candidate_whose_log_is_at_least_as_up_to_date(long[] own, long term, long index, bool granted)
     {
         RaftGroup group = RaftGroup.WithLogs([own, [], []]);
 

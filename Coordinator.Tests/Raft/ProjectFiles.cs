@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Files of the project, found from the folder that the tests run in.</summary>
+/// <summary>Locates repository files by searching upward from the test directory.</summary>
 internal static class ProjectFiles
 {
     public static string PathOf(string relative)

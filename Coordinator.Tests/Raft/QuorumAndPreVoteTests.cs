@@ -2,11 +2,11 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>CheckQuorum, leader stickiness, PreVote, ForgetLeader, and who may campaign at all.</summary>
+/// <summary>Tests CheckQuorum, leader stickiness, PreVote, ForgetLeader and eligibility to campaign.</summary>
 public sealed class QuorumAndPreVoteTests
 {
     [Fact]
-    public void A_leader_that_no_quorum_answers_steps_down_within_two_election_time_outs()
+    public void A_leader_without_responses_from_a_quorum_steps_down_within_two_election_timeouts()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         GroupPeer leader = group.Elect(1);
@@ -19,7 +19,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_leader_that_a_quorum_answers_stays()
+    public void A_leader_with_responses_from_a_quorum_stays_leader()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         GroupPeer leader = group.Elect(1);
@@ -35,7 +35,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_peer_that_hears_a_leader_does_not_help_to_depose_it()
+    public void A_peer_with_an_active_leader_ignores_vote_requests()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         group.Elect(1);
@@ -49,7 +49,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_peer_whose_leader_is_silent_for_an_election_time_out_votes_again()
+    public void A_peer_votes_again_after_its_leader_is_unresponsive_for_an_election_timeout()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         group.Elect(1);
@@ -64,7 +64,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_peer_that_forgot_its_leader_votes_at_once()
+    public void A_peer_that_forgot_its_leader_votes_immediately()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         group.Elect(1);
@@ -100,7 +100,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void With_pre_vote_a_peer_cut_off_does_not_raise_its_term_and_disturbs_nobody_when_it_returns()
+    public void With_pre_vote_a_partitioned_peer_keeps_its_term_and_does_not_disrupt_the_group_on_return()
     {
         RaftGroup group = new(3, o => o with { PreVote = true, CheckQuorum = true });
         group.Elect(1);
@@ -119,7 +119,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void Without_pre_vote_a_peer_that_returns_with_a_higher_term_is_freed_by_an_election()
+    public void Without_pre_vote_a_peer_that_returns_with_a_higher_term_rejoins_through_an_election()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         group.Elect(1);
@@ -135,7 +135,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_pre_vote_promises_nothing()
+    public void Granting_a_pre_vote_changes_neither_the_term_nor_the_vote()
     {
         RaftGroup group = new(3, o => o with { PreVote = true });
         Message PreVoteOf(int from) => new()
@@ -185,7 +185,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_peer_with_a_membership_change_to_apply_does_not_campaign()
+    public void A_peer_with_an_unapplied_membership_change_does_not_campaign()
     {
         RaftGroup group = new(3, o => o with { AsyncStorageWrites = true });
         RawNode raft = group[2].Raft;

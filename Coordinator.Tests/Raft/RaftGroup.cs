@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// A group of peers in memory, with a network that can be cut. Time passes only by ticks; messages move only in
-/// <see cref="Settle"/>.
+/// An in-memory group of peers with a network that can be partitioned. Time advances only through ticks, and messages
+/// are delivered only in <see cref="Settle"/>.
 /// </summary>
 internal sealed class RaftGroup
 {
@@ -35,17 +35,19 @@ internal sealed class RaftGroup
         }
     }
 
-    /// <summary>Messages that were sent, lost ones included.</summary>
+    /// <summary>All sent messages, including lost ones.</summary>
     public List<Message> Sent { get; } = [];
 
-    /// <summary>Messages that are lost, beside those on cut ways.</summary>
+    /// <summary>Selects messages to drop in addition to those on cut links.</summary>
     public Func<Message, bool> Lose { get; set; } = _ => false;
 
     public GroupPeer this[int id] => _peers[id];
 
     public GroupPeer Leader => _peers.Values.Where(p => p.Raft.IsLeader).MaxBy(p => p.Raft.Term)!;
 
-    /// <summary>A group whose logs hold entries of these terms, each peer in its last one's term.</summary>
+    /// <summary>
+    /// Creates a group whose logs contain entries with the given terms. Each peer starts in the term of its last entry.
+    /// </summary>
     public static RaftGroup WithLogs(IReadOnlyList<long[]> logs, Func<RaftOptions, RaftOptions>? configure = null) =>
         new(logs, configure);
 
@@ -53,8 +55,8 @@ internal sealed class RaftGroup
         [.. Enumerable.Range(first, count).Select(id => new PeerId(id))];
 
     /// <summary>
-    /// Starts a peer that isn't a member yet. Knowing the first voters it can follow the log from its beginning;
-    /// otherwise it needs a snapshot in which it is a member.
+    /// Starts a peer that is not a member yet. If it knows the initial voters, it can replay the log from the start.
+    /// Otherwise it needs a snapshot that includes it as a member.
     /// </summary>
     public GroupPeer AddNewcomer(int id, int knownVoters = 0) =>
         Add(id, [], new ConfState { Voters = Ids(1, knownVoters) });
@@ -83,7 +85,7 @@ internal sealed class RaftGroup
     {
         this[id].Raft.Campaign();
         Settle();
-        Assert.True(this[id].Raft.IsLeader, $"{id} isn't the leader");
+        Assert.True(this[id].Raft.IsLeader, $"Peer {id} is not the leader");
         return this[id];
     }
 
@@ -100,7 +102,7 @@ internal sealed class RaftGroup
         }
     }
 
-    /// <summary>Works and delivers until nothing is left to do.</summary>
+    /// <summary>Processes work and delivers messages until the group is idle.</summary>
     public void Settle()
     {
         for (int round = 0; round < 10_000; round++)
@@ -126,7 +128,7 @@ internal sealed class RaftGroup
             }
         }
 
-        Assert.Fail("the group never comes to rest");
+        Assert.Fail("the group never becomes idle");
     }
 
     public void Deliver(Message message)

@@ -27,7 +27,7 @@ public sealed class RaftOptionsTests
 
     [Theory]
     [MemberData(nameof(Bad))]
-    public void An_option_out_of_range_is_refused_by_name(string option, RaftOptions options)
+    public void An_out_of_range_option_is_rejected_with_its_name(string option, RaftOptions options)
     {
         ArgumentException refused = Assert.Throws<ArgumentException>(() => new RawNode(options));
 
@@ -38,7 +38,7 @@ public sealed class RaftOptionsTests
     [Theory]
     [InlineData(10, 8, false)]
     [InlineData(10, 9, true)]
-    public void A_heartbeat_over_four_fifths_of_the_election_time_out_is_warned_of(int election, int heartbeat, bool warned)
+    public void A_heartbeat_interval_above_four_fifths_of_the_election_timeout_produces_a_warning(int election, int heartbeat, bool warned)
     {
         List<string> traced = [];
         RaftOptions options = Good with { ElectionTicks = election, HeartbeatTicks = heartbeat, Trace = traced.Add };
@@ -58,7 +58,7 @@ public sealed class RaftOptionsTests
     }
 
     [Fact]
-    public void A_stored_term_before_that_of_the_last_entry_is_fatal()
+    public void A_stored_term_lower_than_the_last_entrys_term_is_fatal()
     {
         MemoryStorage storage = new();
         storage.Append([new Entry(new Term(3), 1, EntryType.Normal, default)]);
@@ -68,7 +68,7 @@ public sealed class RaftOptionsTests
     }
 
     [Fact]
-    public void A_stored_membership_that_contradicts_itself_is_fatal()
+    public void An_inconsistent_stored_membership_is_fatal()
     {
         ConfState both = new() { Voters = RaftGroup.Ids(1, 3), Learners = RaftGroup.Ids(3, 1) };
         ConfState staged = new() { Voters = RaftGroup.Ids(1, 3), LearnersNext = RaftGroup.Ids(3, 1) };

@@ -4,8 +4,9 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// A cluster under random faults, from one seed: messages are lost, doubled and reordered, peers crash at any point of
-/// their storage work and come back with what they had written, logs are compacted, members change.
+/// A cluster under random faults that are derived from one seed. Messages are lost, duplicated and reordered. Peers
+/// crash at any point in their storage work and restart with what they had written. Logs are compacted, and the
+/// membership changes.
 /// </summary>
 internal sealed class RandomCluster
 {
@@ -56,7 +57,7 @@ internal sealed class RandomCluster
         Count("committed", _invariants.Committed);
     }
 
-    /// <summary>Faults end: everything proposed now must be committed everywhere.</summary>
+    /// <summary>Ends all faults and checks that new proposals are committed on every member.</summary>
     public void HealAndConverge()
     {
         foreach (RandomPeer peer in _peers.Where(p => !p.IsUp))
@@ -72,7 +73,7 @@ internal sealed class RandomCluster
             Exchange();
             if (tick % 50 == 49)
             {
-                // Newcomers need a snapshot in which they are members.
+                // New peers need a snapshot that includes them as members.
                 _peers.ForEach(p => p.Compact(0));
             }
         }
@@ -181,7 +182,10 @@ internal sealed class RandomCluster
         _invariants.Observe(to);
     }
 
-    /// <summary>Whoever sends a snapshot must tell Raft what became of it; news may be wrong the safe way.</summary>
+    /// <summary>
+    /// Reports the outcome of a snapshot to its sender's Raft, as a transport must. A successful snapshot is sometimes
+    /// reported as failed, which is safe.
+    /// </summary>
     private void ReportSnapshot(Message snapshot, bool arrived)
     {
         Count(arrived ? "snapshot" : "snapshot lost");
@@ -235,7 +239,7 @@ internal sealed class RandomCluster
         }
     }
 
-    // Changes that leave fewer than two voters would make the cluster wait for one peer.
+    // A change that leaves fewer than two voters would make the cluster depend on one peer.
     private static bool IsSafe(Coordinator.Raft.Configuration now, ConfChangeSingle[] changes)
     {
         IEnumerable<PeerId> removed = changes

@@ -2,7 +2,7 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Random faults break no safety property, and when they end the cluster serves again.</summary>
+/// <summary>Tests that random faults violate no safety property and that the cluster recovers when they end.</summary>
 public sealed class RandomClusterTests(ITestOutputHelper output)
 {
     private const int Seeds = 40;
@@ -11,7 +11,7 @@ public sealed class RandomClusterTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Safety_holds_under_loss_reorder_crash_compaction_and_change(bool changesMembers)
+    public void Safety_holds_under_message_loss_reordering_crashes_compaction_and_membership_changes(bool changesMembers)
     {
         SortedDictionary<string, int> totals = [];
         TestSeeds.Run(1, Seeds, seed =>
@@ -32,7 +32,7 @@ public sealed class RandomClusterTests(ITestOutputHelper output)
         output.WriteLine($"{Seeds} seeds: {string.Join(", ", totals.Select(t => $"{t.Key} {t.Value}"))}");
         string[] mustHappen = ["crash", "start", "lost", "doubled", "reordered", "elections", "committed"];
         Assert.All(mustHappen, what => Assert.True(totals.GetValueOrDefault(what) >= Seeds, $"{what} hardly happened"));
-        Assert.True(totals.GetValueOrDefault("snapshot") >= Seeds / 2, "snapshots were hardly sent");
+        Assert.True(totals.GetValueOrDefault("snapshot") >= Seeds / 2, "too few snapshots were sent");
         Assert.True(!changesMembers || totals.GetValueOrDefault("change") >= Seeds, "members hardly changed");
     }
 }

@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// One peer of a <see cref="RandomCluster"/>, with asynchronous storage work that a crash cuts off anywhere. What is in
-/// its storage survives; its state machine is the list of what it applied, and snapshots carry that list.
+/// One peer of a <see cref="RandomCluster"/>, with asynchronous storage work that a crash can interrupt at any point.
+/// Only its storage survives a crash. Its state machine is the list of applied entries, which snapshots represent.
 /// </summary>
 internal sealed class RandomPeer
 {
@@ -58,7 +58,9 @@ internal sealed class RandomPeer
         _invariants.Forget(this);
     }
 
-    /// <summary>Hands out work; returns what may be sent before the write.</summary>
+    /// <summary>
+    /// Takes a Ready and queues its storage work. Returns the messages that can be sent before the write.
+    /// </summary>
     public IReadOnlyList<Message> TakeReady()
     {
         if (!Raft.HasReady)
@@ -77,7 +79,7 @@ internal sealed class RandomPeer
                 continue;
             }
 
-            // A vote request names the own log and term: it must not outlive them.
+            // A vote request reports the peer's log and term, so it must not be sent before they are durable.
             (message.Type == MessageType.Vote && writes ? afterWrite : now).Add(message);
         }
 
@@ -91,7 +93,7 @@ internal sealed class RandomPeer
         return now;
     }
 
-    /// <summary>Does one piece of storage work; returns what may be sent after it.</summary>
+    /// <summary>Performs one item of storage work. Returns the messages that can be sent after it.</summary>
     public IReadOnlyList<Message> DoStorageWork()
     {
         if (!_work.TryDequeue(out Message? work))
@@ -125,10 +127,12 @@ internal sealed class RandomPeer
         return sent;
     }
 
-    /// <summary>Snapshots what is applied and drops the log up to a few entries before.</summary>
+    /// <summary>
+    /// Snapshots the applied state and compacts the log, keeping <paramref name="tail"/> entries before the snapshot.
+    /// </summary>
     public void Compact(int tail)
     {
-        // A snapshot rests on durable entries alone.
+        // A snapshot must cover only durable entries.
         long index = Math.Min(AppliedIndex, Storage.LastIndex);
         if (index == AppliedIndex && index > Storage.Snapshot()!.Index && Storage.TermAt(index) is not null)
         {

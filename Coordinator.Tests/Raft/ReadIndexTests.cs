@@ -3,11 +3,11 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Linearizable reads: §8 of the paper, §6.4 of the thesis.</summary>
+/// <summary>Tests linearizable reads (§8 of the Raft paper and §6.4 of the thesis).</summary>
 public sealed class ReadIndexTests
 {
     [Fact]
-    public void A_leader_answers_a_read_with_its_commit_index_once_a_quorum_confirms_it()
+    public void A_leader_completes_a_read_at_its_commit_index_once_a_quorum_confirms_it()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -22,7 +22,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void A_follower_sends_the_read_to_the_leader_and_gets_the_answer()
+    public void A_follower_forwards_a_read_to_the_leader_and_receives_the_result()
     {
         RaftGroup group = new(3);
         group.Elect(1).Propose("x");
@@ -36,7 +36,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void A_leader_that_was_cut_off_answers_no_read()
+    public void A_partitioned_leader_completes_no_read()
     {
         RaftGroup group = new(3);
         GroupPeer old = group.Elect(1);
@@ -51,7 +51,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Answers_to_heartbeats_sent_before_the_read_do_not_confirm_it()
+    public void Responses_to_heartbeats_sent_before_a_read_do_not_confirm_it()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -77,7 +77,7 @@ public sealed class ReadIndexTests
     [Theory]
     [InlineData(3)]
     [InlineData(1)]
-    public void No_read_is_answered_before_the_terms_first_commit(int voters)
+    public void No_read_completes_before_the_first_commit_of_the_term(int voters)
     {
         RaftGroup group = new(voters, o => o with { AsyncStorageWrites = true });
         RawNode raft = group[1].Raft;
@@ -108,7 +108,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void One_round_of_heartbeats_confirms_all_reads_that_wait()
+    public void One_round_of_heartbeats_confirms_all_pending_reads()
     {
         RaftGroup group = new(5);
         GroupPeer leader = group.Elect(1);
@@ -126,7 +126,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void A_lost_round_is_made_up_by_the_next_heartbeat()
+    public void The_next_heartbeat_replaces_a_lost_confirmation_round()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -150,7 +150,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void With_a_lease_a_leader_answers_at_once()
+    public void With_a_lease_a_leader_completes_a_read_immediately()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true, ReadOnlyOption = ReadOnlyOption.LeaseBased });
         GroupPeer leader = group.Elect(1);
@@ -163,7 +163,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void A_leader_removed_from_the_group_does_not_answer_alone_for_the_one_that_is_left()
+    public void A_removed_leader_does_not_confirm_reads_without_the_remaining_voter()
     {
         RaftGroup group = new(2, o => o with { StepDownOnRemoval = false });
         GroupPeer leader = group.Elect(1);
@@ -179,7 +179,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void A_leader_that_is_left_alone_answers_the_reads_that_waited_for_the_other_and_can_rest()
+    public void A_leader_that_becomes_the_only_voter_completes_pending_reads_and_can_become_idle()
     {
         RaftGroup group = new(2);
         GroupPeer leader = group.Elect(1);
@@ -196,7 +196,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Reads_that_waited_are_forgotten_when_leadership_is_lost()
+    public void Pending_reads_are_dropped_when_leadership_is_lost()
     {
         RaftGroup group = new(3);
         GroupPeer old = group.Elect(1);
@@ -214,7 +214,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Confirmations_of_an_earlier_leadership_confirm_nothing()
+    public void Confirmations_from_an_earlier_term_do_not_confirm_new_reads()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);

@@ -3,7 +3,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>The example of the README of Coordinator.Raft, word for word.</summary>
+/// <summary>An exact copy of the example in the README of Coordinator.Raft.</summary>
 internal static class ReadmeExample
 {
     // begin of the example

@@ -3,11 +3,11 @@ namespace Coordinator.Tests.Raft;
 public sealed class ReadmeExampleTests
 {
     [Fact]
-    public void The_example_does_what_it_says() =>
+    public void The_example_replicates_its_value_to_every_node() =>
         Assert.All(ReadmeExample.Run(), node => Assert.Equal("blue", node.Map["colour"]));
 
     [Fact]
-    public void The_README_shows_the_example_that_runs_here()
+    public void The_README_contains_the_example_that_is_tested()
     {
         string source = ProjectFiles.Read("Coordinator.Tests/Raft/ReadmeExample.cs");
         int begin = source.IndexOf("// begin of the example\n", StringComparison.Ordinal);

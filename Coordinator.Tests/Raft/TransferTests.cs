@@ -2,13 +2,13 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Handing leadership over: thesis §3.10.</summary>
+/// <summary>Tests leadership transfer (Raft thesis §3.10).</summary>
 public sealed class TransferTests
 {
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void Leadership_goes_to_a_peer_that_is_up_to_date()
+    public void Leadership_transfers_to_an_up_to_date_peer()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true, PreVote = true });
         GroupPeer leader = group.Elect(1);
@@ -22,7 +22,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_slow_peer_catches_up_first()
+    public void Lagging_peer_catches_up_before_the_transfer()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -40,7 +40,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_peer_that_needs_a_snapshot_catches_up_first()
+    public void Peer_that_needs_a_snapshot_catches_up_before_the_transfer()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -62,7 +62,7 @@ public sealed class TransferTests
     [InlineData(1)]
     [InlineData(9)]
     [InlineData(4)]
-    public void A_transfer_to_the_leader_itself_or_a_stranger_or_a_learner_is_ignored(int to)
+    public void Transfer_to_the_leader_an_unknown_peer_or_a_learner_is_ignored(int to)
     {
         RaftGroup group = new(3, learners: 1);
         GroupPeer leader = group.Elect(1);
@@ -76,7 +76,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_follower_sends_the_wish_to_its_leader()
+    public void Follower_forwards_a_transfer_request_to_the_leader()
     {
         RaftGroup group = new(3);
         group.Elect(1);
@@ -88,7 +88,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void Meanwhile_proposals_are_refused()
+    public void Proposals_are_rejected_during_a_transfer()
     {
         RaftGroup group = WithTransferUnderWay(out GroupPeer leader);
 
@@ -99,7 +99,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_transfer_that_takes_an_election_time_out_is_given_up()
+    public void Transfer_is_aborted_after_an_election_timeout()
     {
         RaftGroup group = WithTransferUnderWay(out GroupPeer leader);
 
@@ -115,7 +115,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_second_wish_for_the_same_peer_does_not_prolong_the_first()
+    public void Second_request_for_the_same_peer_does_not_extend_the_transfer()
     {
         RaftGroup group = WithTransferUnderWay(out GroupPeer leader);
         leader.Tick(9);
@@ -128,7 +128,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_wish_for_another_peer_replaces_the_one_under_way()
+    public void Request_for_another_peer_replaces_the_pending_transfer()
     {
         RaftGroup group = WithTransferUnderWay(out GroupPeer leader);
 
@@ -139,7 +139,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_wish_for_the_leader_itself_ends_the_one_under_way()
+    public void Request_for_the_leader_itself_aborts_the_pending_transfer()
     {
         WithTransferUnderWay(out GroupPeer leader);
 
@@ -149,7 +149,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_transfer_to_a_peer_that_is_then_removed_is_given_up()
+    public void Transfer_is_aborted_when_its_target_is_removed()
     {
         RaftGroup group = WithTransferUnderWay(out GroupPeer leader);
 
@@ -161,7 +161,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_leader_that_sees_a_higher_term_gives_its_transfer_up()
+    public void Leader_aborts_the_transfer_when_it_sees_a_higher_term()
     {
         WithTransferUnderWay(out GroupPeer leader);
 

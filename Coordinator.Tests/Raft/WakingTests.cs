@@ -2,11 +2,11 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>What a peer makes of a time in which nobody was to say anything.</summary>
+/// <summary>Tests when a peer can go idle and how it resumes after an idle period without messages.</summary>
 public sealed class WakingTests
 {
     [Fact]
-    public void A_leader_is_at_rest_only_when_all_have_all_and_know_it_committed()
+    public void Leader_is_idle_only_when_all_peers_have_every_entry_and_know_it_is_committed()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         RawNode leader = group.Elect(1).Raft;
@@ -25,7 +25,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void A_leader_with_a_read_or_a_transfer_under_way_is_not_at_rest()
+    public void Leader_with_a_pending_read_or_transfer_is_not_idle()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         RawNode leader = group.Elect(1).Raft;
@@ -43,7 +43,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void A_leader_that_wakes_has_a_whole_time_out_and_counts_nobody_who_answered_before()
+    public void Waking_leader_gets_a_full_timeout_and_ignores_earlier_responses()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         RawNode leader = group.Elect(1).Raft;
@@ -60,7 +60,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void A_follower_that_wakes_gives_its_leader_a_whole_time_out()
+    public void Waking_follower_gives_the_leader_a_full_timeout()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true, PreVote = true });
         group.Elect(1);
@@ -75,7 +75,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void A_leader_that_wakes_sends_heartbeats_with_its_first_tick()
+    public void Waking_leader_sends_heartbeats_on_its_first_tick()
     {
         RaftGroup group = new(3, o => o with { HeartbeatTicks = 5 });
         RawNode leader = group.Elect(1).Raft;

@@ -3,7 +3,10 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a replica tells those who follow the audit log: each record once and in order, or which are missing.</summary>
+/// <summary>
+/// Tests audit log watches on a replica. A watcher receives each record once and in order, or learns which records it
+/// missed.
+/// </summary>
 public sealed class AuditWatchTests
 {
     private static readonly Identity Operator = new() { Name = "operator", Operator = true };
@@ -12,7 +15,7 @@ public sealed class AuditWatchTests
     private readonly WatchedPeer _peer = new();
 
     [Fact]
-    public void Each_record_is_told_once_over_any_number_of_replicas_and_snapshots()
+    public void Each_record_is_delivered_once_across_replicas_and_snapshots()
     {
         var random = new Random(1);
         SetPolicy(kept: 0);
@@ -45,7 +48,7 @@ public sealed class AuditWatchTests
     }
 
     [Fact]
-    public void Whoever_is_further_behind_than_what_is_kept_is_told_which_records_he_has_missed()
+    public void Watcher_behind_the_retained_records_learns_which_records_it_missed()
     {
         SetPolicy(kept: 2);
         for (int i = 0; i < 5; i++)
@@ -62,7 +65,7 @@ public sealed class AuditWatchTests
     }
 
     [Fact]
-    public void A_number_that_the_log_has_not_come_to_is_refused_once_a_quorum_has_said_so()
+    public void Future_record_number_is_rejected_after_a_quorum_confirms_the_read()
     {
         SetPolicy(kept: 0);
         _peer.CatchUp();
@@ -75,7 +78,7 @@ public sealed class AuditWatchTests
     }
 
     [Fact]
-    public void Who_may_not_read_the_log_any_more_is_told_nothing_more()
+    public void Watcher_that_loses_permission_receives_no_more_records()
     {
         SetPolicy(kept: 0, Other.Name);
         _peer.CatchUp();

@@ -4,11 +4,13 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>A turn that an exception ends halfway leaves nobody waiting, and lets nothing out.</summary>
+/// <summary>
+/// Verifies that a turn aborted by an exception completes all pending requests and sends or persists nothing.
+/// </summary>
 public sealed class BrokenTurnTests
 {
     [Fact]
-    public void Bytes_that_are_no_command_stop_the_replica_and_what_the_turn_had_decided_is_answered()
+    public void Malformed_command_stops_the_replica_and_requests_already_decided_get_responses()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         var query = new QueryTicket(new Query { GetLock = new GetLock { Name = "a" }, Serializable = true });
@@ -37,7 +39,7 @@ public sealed class BrokenTurnTests
     }
 
     [Fact]
-    public void The_command_whose_apply_broke_and_those_behind_it_are_answered_as_unknown()
+    public void Command_whose_apply_throws_and_later_commands_return_OutcomeUnknown()
     {
         var peer = new MachineUnderTest(new ConfState { Voters = [new(1)] });
         peer.Elect(voter: 0);

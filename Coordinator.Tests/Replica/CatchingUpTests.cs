@@ -7,12 +7,14 @@ public sealed class CatchingUpTests
 {
     private static readonly PeerId Slow = new(3);
 
-    /// <summary>Otherwise it gets one snapshot after the other, for as long as writes are many.</summary>
+    /// <summary>
+    /// Otherwise, the follower would receive one snapshot after another for as long as the write load is high.
+    /// </summary>
     [Fact]
-    public void The_log_stays_from_the_snapshot_on_that_a_follower_is_getting_however_many_small_writes_follow()
+    public void Log_after_a_snapshot_in_transfer_is_retained_regardless_of_how_many_small_writes_follow()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { SnapshotEntries = 50, TailEntries = 10 });
-        // Its log is empty.
+        // The slow follower's log is empty.
         Answer(peer, new Message { Type = MessageType.AppResp, Reject = true, Index = MachineUnderTest.FirstIndex - 1 });
         Snapshot sent = Assert.Single(peer.Sent, one => one.Message.Type == MessageType.Snap).Message.Snapshot!;
         Write(peer, 500);
@@ -25,7 +27,7 @@ public sealed class CatchingUpTests
         Assert.Equal(sent.Index, append.Index);
         Assert.False(append.Entries.IsEmpty);
 
-        // It has caught up: the log is as short as it was.
+        // After the follower catches up, the log shrinks to its usual length.
         Answer(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
         Write(peer, 100, andSlow: true);
         Assert.InRange(peer.Machine.Raft.LastIndex - peer.Machine.Raft.FirstIndex, 10, 80);
@@ -52,7 +54,7 @@ public sealed class CatchingUpTests
         return peer;
     }
 
-    /// <summary>Writes all, snapshots too, and has voter 2 acknowledge it.</summary>
+    /// <summary>Completes all writes, including snapshots, and has voter 2 acknowledge the log.</summary>
     private static void Settle(MachineUnderTest peer)
     {
         peer.WriteAll();

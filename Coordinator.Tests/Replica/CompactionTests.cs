@@ -4,13 +4,13 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>How much of the log stays below a snapshot, and how much one write removes.</summary>
+/// <summary>Tests how much of the log is retained below a snapshot and how much one write removes.</summary>
 public sealed class CompactionTests
 {
     private const int Entries = 100;
     private const int Snapshot = 90;
 
-    /// <summary>As the pipeline counts an entry of 968 bytes.</summary>
+    /// <summary>The size that the pipeline counts for an entry with 968 bytes of data.</summary>
     private const int EntryBytes = 1_000;
 
     [Theory]
@@ -31,7 +31,7 @@ public sealed class CompactionTests
         compacted,
         Compact(new ReplicaOptions { TailEntries = 80, CompactRowsPerWrite = rows, CompactBytesPerWrite = bytes * EntryBytes }));
 
-    /// <summary>Up to where each write of a peer that has just been loaded removes the log.</summary>
+    /// <summary>Loads a peer and returns the index through which each of its writes compacts the log.</summary>
     private static List<long> Compact(ReplicaOptions options)
     {
         Term term = new(1);

@@ -6,14 +6,17 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a leader proposes first, and what it still proposes when there is too much.</summary>
+/// <summary>Tests which commands a leader proposes first and which it still proposes under overload.</summary>
 public sealed class CrowdedLeaderTests
 {
     private static readonly ConfState Alone = new() { Voters = [new(1)] };
 
-    /// <summary>Rule 11: its session ended though it had come in time, as the stamp of another entry overtook it.</summary>
+    /// <summary>
+    /// Regression test for rule 11. A session expired despite a timely keep-alive because another entry's timestamp was
+    /// proposed first.
+    /// </summary>
     [Fact]
-    public void A_keep_alive_that_came_in_time_is_proposed_before_any_stamp_that_could_end_its_session()
+    public void Timely_keep_alive_is_proposed_before_any_timestamp_that_could_expire_its_session()
     {
         var peer = new MachineUnderTest(Alone);
         peer.Elect(voter: 0);
@@ -29,7 +32,7 @@ public sealed class CrowdedLeaderTests
         peer.Turn(afterUs: 400_000);
         peer.Turn(afterUs: 400_000);
 
-        // The first session is due: an entry that says so is on its way to the disk.
+        // The first session has expired, and the entry that records this is being written to disk.
         peer.Turn(afterUs: 200_010);
         Assert.Single(peer.Write!.Entries);
         peer.Turn(machine => machine.Submit(new KeepAliveTicket(SessionOf(peer, second))), afterUs: 10_000);
@@ -41,7 +44,7 @@ public sealed class CrowdedLeaderTests
     }
 
     [Fact]
-    public void So_are_renewals_of_leases_however_many_come_together()
+    public void Batched_lease_renewals_are_proposed_before_any_timestamp_that_could_expire_them()
     {
         var peer = new MachineUnderTest(Alone);
         peer.Elect(voter: 0);
@@ -55,7 +58,7 @@ public sealed class CrowdedLeaderTests
         CommandTicket[] renewals =
             [.. names.Select((name, i) => MachineUnderTest.Ticket(new Command { RenewLease = new RenewLease { Name = name, LeaseId = ids[i] } }))];
 
-        // They have waited while the leader stood still.
+        // The renewals were queued while the leader was paused.
         peer.Turn(afterUs: 400_000);
         peer.Turn(afterUs: 400_000);
         peer.Turn(
@@ -73,7 +76,7 @@ public sealed class CrowdedLeaderTests
     [Theory]
     [InlineData(600)]
     [InlineData(985)]
-    public void Beside_a_put_that_is_too_large_a_release_gets_through_and_so_it_does_where_nothing_else_fits(int underWay)
+    public void Release_is_proposed_even_when_puts_are_rejected_as_overloaded(int underWay)
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { UncommittedBytesMax = 1_000 });
         peer.Turn(machine => machine.Submit(Put(underWay)));
@@ -97,9 +100,9 @@ public sealed class CrowdedLeaderTests
         Assert.DoesNotContain(peer.Completed, done => done.Ticket == release);
     }
 
-    /// <summary>While leadership moves nothing is proposed.</summary>
+    /// <summary>The leader proposes nothing during a leadership transfer.</summary>
     [Fact]
-    public void Leadership_moves_to_a_voter_that_lags_only_when_that_has_caught_up()
+    public void Leadership_transfers_to_a_lagging_voter_only_after_it_catches_up()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { HandOverBytesMax = 5_000_000 });
         for (int i = 0; i < 10; i++)
@@ -118,7 +121,7 @@ public sealed class CrowdedLeaderTests
     }
 
     [Fact]
-    public void While_a_voter_does_not_take_the_leadership_over_writes_are_taken_half_of_the_time_at_least()
+    public void Writes_are_accepted_at_least_half_the_time_while_a_transfer_keeps_failing()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions());
         Acknowledge(peer, 3);
@@ -126,7 +129,10 @@ public sealed class CrowdedLeaderTests
         Assert.InRange(refused, 1, 50);
     }
 
-    /// <summary>A wish and a write at each tick, which voter 2 acknowledges.</summary>
+    /// <summary>
+    /// Requests a transfer and submits a write on each tick, and counts the rejected writes. Voter 2 acknowledges each
+    /// write.
+    /// </summary>
     private static void Refusals(MachineUnderTest peer, PeerId to, int ticks, out int refused)
     {
         for (int i = 0; i < ticks; i++)

@@ -22,7 +22,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void A_fenced_write_that_began_since_serves_too()
+    public void Fenced_write_that_began_after_an_item_was_added_releases_it()
     {
         _gate.Add(Item());
         _gate.WriteBegins(nowUs: 1);
@@ -32,7 +32,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void A_failed_read_releases_nothing_and_leaves_the_item_for_the_next()
+    public void Failed_read_releases_nothing_and_leaves_the_item_for_the_next_read()
     {
         _gate.Add(Item());
         _gate.ReadBegins(nowUs: 1);
@@ -42,7 +42,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void What_an_earlier_activation_waited_for_is_forgotten()
+    public void Reset_discards_the_items_of_an_earlier_activation()
     {
         _gate.Add(Item());
         _gate.ReadBegins(nowUs: 1);
@@ -53,7 +53,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void A_write_of_an_earlier_activation_cannot_release_what_was_added_after_the_reset()
+    public void Write_from_an_earlier_activation_does_not_release_items_added_after_the_reset()
     {
         _gate.Add(Item());
         _gate.WriteBegins(nowUs: 1);
@@ -64,7 +64,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void A_flood_drops_the_oldest_and_still_releases_only_what_is_covered()
+    public void Overflow_drops_the_oldest_items_and_releases_only_those_covered_by_the_read()
     {
         for (int i = 0; i < 5_000; i++)
             _gate.Add(Item());

@@ -3,7 +3,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>A replica that leaves the first election to another one.</summary>
+/// <summary>Tests a replica that defers to another replica in the first election.</summary>
 public sealed class FirstElectionTests
 {
     private const int LeftElections = 20;
@@ -15,7 +15,7 @@ public sealed class FirstElectionTests
     public FirstElectionTests() => _peer.Turn(machine => machine.LeaveElection(LeftElections * Options.ElectionTimeoutUs));
 
     [Fact]
-    public void It_asks_for_no_votes_until_its_time_is_over_and_then_does()
+    public void Requests_votes_only_after_the_deferral_period_ends()
     {
         Pass(LeftElections - 1);
         Assert.False(AsksForVotes());
@@ -24,7 +24,7 @@ public sealed class FirstElectionTests
     }
 
     [Fact]
-    public void It_votes_meanwhile()
+    public void Grants_votes_during_the_deferral_period()
     {
         _peer.Receive(new Message
         {
@@ -38,7 +38,7 @@ public sealed class FirstElectionTests
     }
 
     [Fact]
-    public void Told_to_it_asks_at_once_and_again_after_a_time_out()
+    public void Explicit_campaign_requests_votes_immediately_and_again_after_a_timeout()
     {
         _peer.Turn(machine => machine.Campaign());
         _peer.WriteAll();
@@ -51,7 +51,7 @@ public sealed class FirstElectionTests
     [Theory]
     [InlineData(MessageType.Heartbeat)]
     [InlineData(MessageType.Vote)]
-    public void A_leader_or_a_candidate_that_falls_silent_is_waited_for_no_longer_than_ever(MessageType heard)
+    public void Normal_election_timeout_applies_after_hearing_from_a_leader_or_candidate(MessageType heard)
     {
         _peer.Receive(new Message
         {

@@ -4,14 +4,16 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Linearizable reads that a follower answers itself, at an index that its leader has confirmed (Raft §6.4, rule 6).</summary>
+/// <summary>
+/// Tests linearizable reads that a follower serves locally at an index confirmed by the leader (Raft §6.4, rule 6).
+/// </summary>
 public sealed class FollowerReadTests
 {
     private static readonly PeerId Two = new(2);
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void A_leader_answers_a_follower_only_after_its_own_epoch_was_read()
+    public void Leader_responds_to_a_follower_only_after_reading_its_own_epoch()
     {
         MachineUnderTest peer = LeaderThatAQuorumConfirmsForAFollower();
 
@@ -24,7 +26,7 @@ public sealed class FollowerReadTests
     }
 
     [Fact]
-    public void A_leader_that_was_fenced_off_does_not_answer_a_follower()
+    public void Fenced_leader_does_not_respond_to_a_follower()
     {
         MachineUnderTest peer = LeaderThatAQuorumConfirmsForAFollower();
 
@@ -35,7 +37,7 @@ public sealed class FollowerReadTests
     }
 
     [Fact]
-    public void A_follower_answers_once_it_has_applied_what_the_leader_has_confirmed()
+    public void Follower_responds_after_applying_the_index_that_the_leader_confirmed()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         Term term = peer.Machine.Raft.Term;
@@ -64,7 +66,7 @@ public sealed class FollowerReadTests
     }
 
     [Fact]
-    public void A_follower_without_a_leader_refuses()
+    public void Follower_without_a_leader_rejects_the_read()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
 
@@ -90,7 +92,7 @@ public sealed class FollowerReadTests
         return peer;
     }
 
-    /// <summary>It has committed an entry of its term.</summary>
+    /// <summary>Creates a leader that has committed an entry in its own term.</summary>
     private static MachineUnderTest Leader()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);

@@ -12,7 +12,7 @@ public sealed class FollowerSilencesTests
     private readonly FollowerSilences _silences = new(BaseUs);
 
     [Fact]
-    public void A_silence_is_reported_after_one_two_four_and_eight_times_the_base()
+    public void Silent_follower_is_reported_at_one_two_four_and_eight_times_the_base_interval()
     {
         List<long> reported = [];
         for (long nowUs = 0; nowUs <= 10 * BaseUs; nowUs += 100)
@@ -24,14 +24,14 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void A_follower_that_answers_is_never_reported()
+    public void Responsive_follower_is_never_reported()
     {
         for (long nowUs = 0; nowUs <= 10 * BaseUs; nowUs += 100)
             Assert.Null(_silences.Check(Follower, heardUs: nowUs - 100, nowUs));
     }
 
     [Fact]
-    public void One_that_is_heard_again_is_reported_so_once_and_its_next_silence_starts_anew()
+    public void Recovered_follower_is_reported_once_and_its_silence_timer_resets()
     {
         _silences.Check(Follower, null, 0);
         Assert.IsType<ReplicaWarning.FollowerSilent>(_silences.Check(Follower, null, 3 * BaseUs));
@@ -41,7 +41,7 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void A_leader_that_stood_still_itself_reports_the_whole_silence_once()
+    public void Leader_that_was_paused_reports_the_whole_silence_once()
     {
         _silences.Check(Follower, null, 0);
         Assert.Equal(new ReplicaWarning.FollowerSilent(Follower, 9 * BaseUs), _silences.Check(Follower, null, 9 * BaseUs));
@@ -50,7 +50,7 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void A_new_leader_counts_from_its_own_beginning()
+    public void New_leader_measures_silence_from_the_start_of_its_term()
     {
         _silences.Check(Follower, null, 0);
         _silences.Reset();

@@ -11,7 +11,7 @@ public sealed class FullConfigurationTests
         new ConfState { Voters = [new(1)] }, new ReplicaOptions { ConfigurationBytesMax = 1000 });
 
     [Fact]
-    public void A_full_configuration_takes_no_more_puts_until_something_is_deleted()
+    public void Full_configuration_rejects_puts_until_a_key_is_deleted()
     {
         _peer.Elect(voter: 0);
         long session = Do(new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
@@ -23,7 +23,7 @@ public sealed class FullConfigurationTests
         {
             Transaction = new Transaction { Else = { new ConfigOperation { Put = Put("b") } } },
         }).Error);
-        // Whoever has not heard the answer gets it, and all else goes on.
+        // A retry still gets its original response, and other commands still work.
         Assert.Equal((ErrorCode.Ok, 1), Answer(Do(last)));
         Assert.Equal(ErrorCode.Ok, Do(new Command { SessionId = session, RequestId = 2, AcquireLock = new AcquireLock { Name = "x" } }).Error);
 
@@ -33,7 +33,7 @@ public sealed class FullConfigurationTests
     }
 
     [Fact]
-    public void A_full_group_takes_no_more_sessions_locks_and_leases_until_something_ends()
+    public void Full_group_rejects_new_sessions_locks_and_leases_until_space_is_freed()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, new ReplicaOptions { StateBytesMax = 3000 });
         peer.Elect(voter: 0);
@@ -53,7 +53,7 @@ public sealed class FullConfigurationTests
         {
             Assert.Equal(ErrorCode.ConfigurationFull, Do(peer, more).Error);
         }
-        // Whoever has not heard the answer gets it.
+        // A retry still gets its original response.
         Assert.Equal(session, Do(peer, new Command { CreateSession = create }).SessionId);
         Assert.Equal(Outcome.Granted, Do(peer, acquire).Outcome);
 
@@ -63,7 +63,7 @@ public sealed class FullConfigurationTests
     }
 
     [Fact]
-    public void Whoever_comes_to_make_room_in_a_full_group_gets_a_session()
+    public void Client_can_create_a_session_in_a_full_group_to_free_space()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, new ReplicaOptions { StateBytesMax = 32_000 });
         peer.Elect(voter: 0);
@@ -77,7 +77,7 @@ public sealed class FullConfigurationTests
     }
 
     [Fact]
-    public void In_a_full_group_a_wait_whose_answer_is_forgotten_is_not_taken_for_a_new_one()
+    public void Full_group_does_not_treat_a_retried_wait_as_new_after_its_response_was_evicted()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, new ReplicaOptions { StateBytesMax = 3000 });
         peer.Elect(voter: 0);

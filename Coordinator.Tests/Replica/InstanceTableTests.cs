@@ -3,13 +3,16 @@ using Coordinator.Replica.Instances;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a leader's silo knows of those who follow settings, and when it says that a release is to be dropped.</summary>
+/// <summary>
+/// Tests how the leader's silo tracks the instances that watch settings, and when it reports that a release must be
+/// dropped.
+/// </summary>
 public sealed class InstanceTableTests
 {
     private readonly InstanceTable _table = new();
 
     [Fact]
-    public void Instances_that_say_the_same_are_summed_up_and_those_that_are_silent_forgotten()
+    public void Identical_reports_are_aggregated_and_silent_instances_are_removed()
     {
         for (int i = 0; i < 3000; i++)
             _table.Take(Report($"web-{i}", revision: i < 2999 ? 7 : 6), term: 1, nowMs: 0);
@@ -19,7 +22,7 @@ public sealed class InstanceTableTests
 
         Assert.Equal([(2999, 7L), (1, 6L)], found.Summaries.Select(same => (same.Count, same.Revision)));
         Assert.Equal((10, 1000L), (found.Summaries[0].Names.Count, found.GatheredMs));
-        // The more there are, the less often they report.
+        // The report interval grows with the number of instances.
         Assert.True(found.NextMs > 5000);
 
         _table.Take(Report("web-0"), term: 1, nowMs: 20_000);
@@ -29,7 +32,7 @@ public sealed class InstanceTableTests
     }
 
     [Fact]
-    public void A_release_is_to_be_dropped_when_an_instance_says_so_or_is_not_heard_of_while_it_tries_it()
+    public void Release_fails_when_an_instance_reports_a_problem_or_goes_silent_during_its_trial()
     {
         _table.Take(Report("well", new InstanceRelease { Id = "a", Key = "~releases/app/~release" }), term: 1, nowMs: 0);
         InstanceReports answer = _table.Take(Report("ill", new InstanceRelease { Id = "a", Key = "~releases/app/~release", Problem = "It is unhealthy." }), term: 1, nowMs: 10);
@@ -39,13 +42,13 @@ public sealed class InstanceTableTests
         trying.NextMs = 1000;
         _table.Take(trying, term: 1, nowMs: 100);
         Assert.DoesNotContain(At(3000).Failed, failed => failed.Id == "b");
-        // After a pause of the silo itself it is given the time to report.
+        // After the silo itself was paused, the instance gets extra time to report.
         Assert.DoesNotContain(At(5000).Failed, failed => failed.Id == "b");
         Assert.Contains(At(7000).Failed, failed => failed.Id == "b");
     }
 
     [Fact]
-    public void One_that_stops_in_order_has_nothing_against_its_release()
+    public void Instance_that_shuts_down_gracefully_does_not_fail_its_release()
     {
         ReportInstance trying = Report("web", new InstanceRelease { Id = "a", Key = "k", OnTrial = true });
         _table.Take(trying, term: 1, nowMs: 0);

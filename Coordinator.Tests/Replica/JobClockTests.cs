@@ -4,7 +4,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>The clock of the leader's silo: it holds a run back, whatever an instance's clock shows, and does nothing else.</summary>
+/// <summary>
+/// Tests the wall clock of the leader's silo. Its only effect is to delay a run until it is due, regardless of an
+/// instance's clock.
+/// </summary>
 public sealed class JobClockTests
 {
     private const long Start = 1_000_000;
@@ -17,12 +20,12 @@ public sealed class JobClockTests
     {
         _peer.Elect(voter: 0);
         _session = Do(new Command { CreateSession = new CreateSession { TtlUs = 3_600_000_000 } }).SessionId;
-        // Whatever a client takes for the time of day, the leader's counts.
+        // The leader's wall clock is used, regardless of the time that the client sends.
         _version = Do(new Command { SessionId = _session, PutJob = new PutJob { Name = "j", Schedule = "s", AsOfUnixMs = 7 } }).Token;
     }
 
     [Fact]
-    public void A_run_is_refused_until_the_leaders_clock_shows_its_time()
+    public void Run_is_rejected_until_it_is_due_on_the_leaders_clock()
     {
         Assert.Equal(Start, Job().DueAfterUnixMs);
         long last = _peer.Machine.Raft.LastIndex;
@@ -34,7 +37,7 @@ public sealed class JobClockTests
         CommandResult granted = Do(claim);
         Assert.Equal((Outcome.Granted, Start + 1), (granted.Outcome, Job().Run.StartedUnixMs));
 
-        // The answer was lost, and the next leader's clock is behind.
+        // The response was lost, and the next leader's clock is behind.
         _peer.UnixMs = Start - 1;
         Assert.Equal(granted.Token, Do(claim).Token);
 
@@ -46,13 +49,13 @@ public sealed class JobClockTests
         });
         Assert.Equal(Start + 5, Job().Runs[0].EndedUnixMs);
 
-        // What has been due before is not held back by a clock that has gone back.
+        // A run that was already due is not delayed when the clock moves backward.
         _peer.UnixMs = Start - 1;
         Assert.Equal(Outcome.Granted, Do(Claim(Start + 1, request: 3)).Outcome);
     }
 
     [Fact]
-    public void The_operator_hears_that_a_clock_was_far_ahead()
+    public void Warning_is_raised_when_an_earlier_clock_was_far_ahead()
     {
         _peer.UnixMs = Start - 60_001;
         Do(new Command { SessionId = _session, PutJob = new PutJob { Name = "j", Schedule = "s" } });
@@ -61,7 +64,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void Who_holds_a_run_hears_of_it_though_the_clock_has_gone_back()
+    public void Holder_of_a_run_gets_LockAlreadyHeld_even_after_the_clock_moves_backward()
     {
         _peer.UnixMs = Start + 1;
         CommandResult granted = Do(Claim(Start + 1, request: 1));
@@ -71,7 +74,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void A_run_that_is_asked_for_is_due_by_the_leaders_clock()
+    public void Manually_triggered_run_is_due_at_the_leaders_current_time()
     {
         _peer.UnixMs = Start + 9;
         Do(new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.RunNow, AsOfUnixMs = 7 } });
@@ -79,7 +82,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void A_group_of_an_earlier_level_is_asked_for_no_run()
+    public void Group_at_an_earlier_feature_level_rejects_job_commands()
     {
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: FeatureLevels.Jobs - 1);
         peer.Elect(voter: 0);

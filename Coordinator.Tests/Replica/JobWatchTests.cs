@@ -3,7 +3,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a replica tells the sessions that follow jobs.</summary>
+/// <summary>Tests the job watches that a replica serves to sessions.</summary>
 public sealed class JobWatchTests
 {
     private readonly WatchedPeer _peer = new();
@@ -21,7 +21,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void A_session_is_told_all_jobs_that_it_follows_then_each_that_has_changed()
+    public void Session_receives_all_of_its_jobs_and_then_each_changed_job()
     {
         var position = new WatchPosition(Jobs(_a));
         WatchTicket first = _peer.Submit(position.Next());
@@ -46,7 +46,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void What_has_changed_meanwhile_is_told_by_any_replica_and_after_a_snapshot()
+    public void Missed_changes_are_delivered_by_any_replica_and_after_a_snapshot()
     {
         var position = new WatchPosition(Jobs(_a));
         WatchTicket first = _peer.Submit(position.Next());
@@ -64,7 +64,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void The_watch_ends_with_its_session_and_an_unknown_one_has_none()
+    public void Watch_fails_when_its_session_ends_or_is_unknown()
     {
         Watch seen = Jobs(_a);
         seen.Jobs.SeenIndex = _peer.Group.AppliedIndex;
@@ -77,7 +77,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Who_may_not_run_its_jobs_any_more_is_told_at_once()
+    public void Session_that_loses_permission_for_a_job_is_notified_immediately()
     {
         Watch own = Jobs(_a);
         own.Identity = new Identity();
@@ -106,7 +106,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void What_has_changed_is_found_without_a_look_at_all_jobs()
+    public void Changed_jobs_are_found_without_scanning_all_jobs()
     {
         var group = new State.JobGroup();
         long[] sessions = [group.Create(), group.Create()];
@@ -129,11 +129,11 @@ public sealed class JobWatchTests
         });
 
         Assert.Equal(2 * changes, told);
-        Assert.True(spent < TimeSpan.FromSeconds(4), $"It took {spent.TotalSeconds:f1} s of the processor.");
+        Assert.True(spent < TimeSpan.FromSeconds(4), $"The lookups took {spent.TotalSeconds:f1} s of CPU time.");
     }
 
     [Fact]
-    public void A_session_without_jobs_is_told_so_and_waits()
+    public void Session_without_jobs_receives_an_empty_page_and_then_waits()
     {
         long idle = _peer.CreateSession();
         _peer.CatchUp();
@@ -145,7 +145,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Many_jobs_come_on_several_pages_each_once()
+    public void Many_jobs_are_split_across_pages_without_duplicates()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = 300 });
         long session = peer.CreateSession();

@@ -10,14 +10,14 @@ public sealed class LeaderClockTests
     private readonly LeaderClock _clock = new(ElectionTimeoutUs);
 
     [Fact]
-    public void It_begins_at_the_highest_stamp_of_the_own_log()
+    public void Starts_at_the_highest_timestamp_in_the_local_log()
     {
         Start(highestStampUs: 7_000_000, nowUs: 100);
         Assert.Equal(7_000_000, _clock.ValueUs);
     }
 
     [Fact]
-    public void It_advances_as_real_time_does()
+    public void Advances_with_real_time()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 20_000, quorumHeardUs: 20_000, oldestAppendUs: null);
@@ -25,7 +25,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void A_pause_advances_it_by_at_most_one_election_timeout()
+    public void Pause_advances_the_clock_by_at_most_one_election_timeout()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 60_000_000, quorumHeardUs: 60_000_000, oldestAppendUs: null);
@@ -33,7 +33,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void A_rest_of_the_whole_group_counts_in_full()
+    public void Idle_period_of_the_whole_group_counts_in_full()
     {
         Start(1_000, nowUs: 0);
         _clock.Resume(nowUs: 60_000_000);
@@ -42,7 +42,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void It_stands_still_while_no_quorum_has_answered_for_an_election_timeout()
+    public void Stops_when_no_quorum_has_responded_for_an_election_timeout()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 400_000, quorumHeardUs: 0, oldestAppendUs: null);
@@ -51,7 +51,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void It_stands_still_while_an_append_waits_for_its_quorum_longer_than_that()
+    public void Stops_when_an_append_has_waited_longer_than_an_election_timeout_for_a_quorum()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 400_000, quorumHeardUs: 400_000, oldestAppendUs: 0);
@@ -60,7 +60,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void What_it_stood_still_for_is_never_made_up()
+    public void Never_makes_up_for_the_time_it_was_stopped()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 800_000, quorumHeardUs: 0, oldestAppendUs: null);
@@ -69,7 +69,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void A_clock_that_jumps_back_neither_lowers_it_nor_counts_twice()
+    public void Backward_clock_jump_neither_lowers_the_value_nor_counts_time_twice()
     {
         Start(1_000, nowUs: 1_000_000);
         _clock.Advance(nowUs: 900_000, quorumHeardUs: 900_000, oldestAppendUs: null);
@@ -78,7 +78,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void It_goes_on_from_what_the_leader_before_has_told()
+    public void Continues_from_the_value_reported_by_the_previous_leader()
     {
         _clock.Hear(new Term(1), 5_000_000);
         _clock.Hear(new Term(1), 4_900_000);
@@ -87,7 +87,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void It_goes_on_from_its_own_last_reading()
+    public void Continues_from_its_own_last_reading()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 20_000, quorumHeardUs: 20_000, oldestAppendUs: null);
@@ -96,15 +96,15 @@ public sealed class LeaderClockTests
         Assert.Equal(21_000, _clock.ValueUs);
     }
 
-    /// <summary>A later leader may have missed it: what that one has renewed is stamped lower.</summary>
+    /// <summary>A later leader may have missed the reading, so that leader's renewals have lower timestamps.</summary>
     [Fact]
-    public void A_reading_counts_only_with_a_log_that_ends_in_its_term()
+    public void Reading_is_used_only_if_the_log_ends_in_the_same_term()
     {
         _clock.Hear(new Term(1), 5_000_000);
         _clock.Start(new Term(3), lastTerm: new Term(2), highestStampUs: 1_000, nowUs: 0);
         Assert.Equal(1_000, _clock.ValueUs);
     }
 
-    /// <summary>Its log ends with an entry of term 1.</summary>
+    /// <summary>Starts the clock with a log whose last entry is from term 1.</summary>
     private void Start(long highestStampUs, long nowUs) => _clock.Start(new Term(2), new Term(1), highestStampUs, nowUs);
 }

@@ -3,7 +3,9 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a leader has heard of the time before it led outlives it.</summary>
+/// <summary>
+/// Verifies that the log time a replica learned before it became leader is persisted and outlives its term.
+/// </summary>
 public sealed class LeadersFirstStampTests
 {
     private const long HeardUs = 5_000_000;
@@ -13,7 +15,7 @@ public sealed class LeadersFirstStampTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_new_leader_writes_down_how_late_it_is_where_something_could_become_due(bool hasSession)
+    public void New_leader_writes_a_timestamp_only_if_something_can_expire(bool hasSession)
     {
         Command command = hasSession
             ? new Command { CreateSession = new CreateSession { TtlUs = 20_000_000 } }
@@ -26,9 +28,11 @@ public sealed class LeadersFirstStampTests
             Assert.Empty(stamps);
     }
 
-    /// <summary>Else the next leader, who has applied it, would begin later than real time allows.</summary>
+    /// <summary>
+    /// Otherwise, the next leader, which has applied the keep-alive, would start further ahead than real time allows.
+    /// </summary>
     [Fact]
-    public void It_goes_on_from_a_keep_alive_in_its_log_that_it_has_not_applied()
+    public void New_leader_continues_from_an_unapplied_keep_alive_in_its_log()
     {
         long[] stamps = StampsAfter(
             0,
@@ -38,9 +42,12 @@ public sealed class LeadersFirstStampTests
         Assert.InRange(Assert.Single(stamps), HeardUs, HeardUs + 1_000);
     }
 
-    /// <summary>A leader in between, which had applied the first and knew nothing of it then, has kept the session alive by its own clock.</summary>
+    /// <summary>
+    /// An intermediate leader had applied only the first entry and did not know about the keep-alive. It kept the
+    /// session alive using its own clock.
+    /// </summary>
     [Fact]
-    public void It_does_not_go_on_from_a_keep_alive_that_a_later_leader_has_begun_below()
+    public void New_leader_ignores_a_keep_alive_if_a_later_leader_started_at_a_lower_time()
     {
         const long LaterLeadersUs = HeardUs / 5;
         long[] stamps = StampsAfter(
@@ -52,7 +59,10 @@ public sealed class LeadersFirstStampTests
         Assert.InRange(Assert.Single(stamps), LaterLeadersUs, LaterLeadersUs + 1_000);
     }
 
-    /// <summary>What it writes when it leads, after another one has brought it these entries, of which the first is committed and stamped.</summary>
+    /// <summary>
+    /// Replicates the commands from another leader, elects this peer, and returns the timestamps that it writes. Only
+    /// the first command is committed and has a timestamp.
+    /// </summary>
     private long[] StampsAfter(long clockUs, params Command[] commands)
     {
         Term term = _peer.Machine.Raft.Term;

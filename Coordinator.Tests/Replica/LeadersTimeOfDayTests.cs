@@ -5,13 +5,15 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>The time of day in the log is that of the leader's silo, the same for all who read it.</summary>
+/// <summary>
+/// Verifies that the wall-clock time in the log comes from the leader's silo, so every replica reads the same value.
+/// </summary>
 public sealed class LeadersTimeOfDayTests
 {
     [Theory]
     [InlineData(FeatureLevels.TimesOfDay - 1, 7)]
     [InlineData(FeatureLevels.TimesOfDay, 1_797_905_580_000)]
-    public void An_entry_tells_it_from_its_level_on_whatever_its_sender_has_said(int level, long expected)
+    public void Leaders_wall_clock_replaces_the_senders_once_the_feature_level_allows_it(int level, long expected)
     {
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: level) { UnixMs = 1_797_905_580_000 };
         peer.Elect(voter: 0);
@@ -19,11 +21,11 @@ public sealed class LeadersTimeOfDayTests
         peer.Turn(machine => machine.Submit(ticket));
         Entry entry = peer.Write!.Entries.Single(stored => !stored.Data.IsEmpty);
         Assert.Equal(expected, Command.Parser.ParseFrom(entry.Data.Span).UnixMs);
-        // The next leader may get the same object, in the same process.
+        // The command must not be modified, because the next leader may receive the same object in the same process.
         Assert.Equal(7, ticket.Command.UnixMs);
         peer.WriteAll();
 
-        // What another replica reads in the log is what this one has applied.
+        // This replica applied the same value that other replicas read from the log.
         Assert.Equal(ErrorCode.Ok, peer.Completed.Single(done => done.Ticket == ticket).Answer.Result.Error);
         Assert.Equal(level >= FeatureLevels.TimesOfDay ? expected : 0, peer.Machine.State.UnixMs);
     }

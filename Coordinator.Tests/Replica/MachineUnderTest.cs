@@ -7,7 +7,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Peer 1's machine, fed by hand: the test plays the other peers and the database.</summary>
+/// <summary>Drives the replica machine of peer 1 manually. The test acts as the other peers and the database.</summary>
 internal sealed class MachineUnderTest
 {
     public const long FirstIndex = 11;
@@ -20,8 +20,10 @@ internal sealed class MachineUnderTest
     private readonly StoredSnapshot _snapshot;
     private long _nowUs = 1;
 
-    /// <param name="evidence">What it compares its storage with; null: nothing.</param>
-    /// <param name="stored">What is stored besides what all these tests begin with.</param>
+    /// <param name="evidence">
+    /// The evidence that the machine checks its storage against, or null to skip the check.
+    /// </param>
+    /// <param name="stored">Modifies the default stored state.</param>
     public MachineUnderTest(
         ConfState members, ReplicaOptions? options = null, int featureLevel = FeatureLevels.Known,
         StorageEvidence? evidence = null, Func<LoadedPeer, LoadedPeer>? stored = null)
@@ -53,22 +55,24 @@ internal sealed class MachineUnderTest
 
     public ReplicaMachine Machine { get; }
 
-    /// <summary>What each other peer says of itself in whatever it sends; those not in here know all levels.</summary>
+    /// <summary>
+    /// The report that each other peer attaches to its messages. A peer that is not listed supports all feature levels.
+    /// </summary>
     public Dictionary<PeerId, PeerReport> Reports { get; } = [];
 
-    /// <summary>What left for other peers since the test last looked.</summary>
+    /// <summary>The messages sent to other peers since the test last cleared the list.</summary>
     public List<Envelope> Sent { get; } = [];
 
     public List<(CommandTicket Ticket, CommandAnswer Answer)> Completed { get; } = [];
 
     public List<ReplicaWarning> Warnings { get; } = [];
 
-    /// <summary>What the last turn gave out.</summary>
+    /// <summary>The effects of the last turn.</summary>
     public ReplicaEffects Effects { get; private set; } = new();
 
     public PeerWrite? Write { get; private set; }
 
-    /// <summary>The entries of all writes that it has begun.</summary>
+    /// <summary>The entries of all writes that the machine has started.</summary>
     public List<Entry> Written { get; } = [];
 
     public LoadedPeer Loaded(long epoch, HardState hardState, params Entry[] entries) => new(
@@ -79,10 +83,10 @@ internal sealed class MachineUnderTest
     public static CommandTicket Ticket(Command command) =>
         new(command, Google.Protobuf.MessageExtensions.ToByteArray(command));
 
-    /// <summary>Its silo's wall clock.</summary>
+    /// <summary>The silo's wall-clock time.</summary>
     public long UnixMs { get; set; } = 1_700_000_000_000;
 
-    /// <summary>One turn, some time after the last.</summary>
+    /// <summary>Advances the time and runs one turn.</summary>
     public void Turn(Action<ReplicaMachine>? input = null, long afterUs = 1)
     {
         Machine.BeginTurn(_nowUs += afterUs, UnixMs);
@@ -100,7 +104,7 @@ internal sealed class MachineUnderTest
         Written.AddRange(effects.Persist?.Entries ?? []);
     }
 
-    /// <summary>For who ends the write under way by itself; null: there is none.</summary>
+    /// <summary>Returns the pending write so that the test can complete it, or null if there is none.</summary>
     public PeerWrite? TakeWrite()
     {
         PeerWrite? write = Write;
@@ -108,7 +112,7 @@ internal sealed class MachineUnderTest
         return write;
     }
 
-    /// <summary>Ends the write under way, if there is one, and those that follow from it.</summary>
+    /// <summary>Completes the pending write, if any, and all writes that follow from it.</summary>
     public void WriteAll()
     {
         while (Write is { } write)
@@ -118,7 +122,10 @@ internal sealed class MachineUnderTest
         }
     }
 
-    /// <summary>The write's fate is open; the database then holds what <paramref name="loaded"/> says.</summary>
+    /// <summary>
+    /// Ends the pending write with an unknown outcome and reactivates the machine with <paramref name="loaded"/> as the
+    /// stored state.
+    /// </summary>
     public void LoseWrite(LoadedPeer loaded)
     {
         long epoch = Write!.Epoch;
@@ -136,7 +143,7 @@ internal sealed class MachineUnderTest
         0, message.From, StorageIdOf(message.From), 1, Self, Machine.GetStatus().Epoch,
         ReportOf(message.From), message with { To = Self });
 
-    /// <summary>Makes it the leader by the votes of <paramref name="voter"/>; 0: its own is enough.</summary>
+    /// <summary>Elects this peer with the vote of <paramref name="voter"/>. Pass 0 if its own vote is enough.</summary>
     public void Elect(long voter)
     {
         Turn(machine => machine.Campaign());

@@ -3,13 +3,13 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a replica tells those who observe elections and sessions.</summary>
+/// <summary>Tests the election and session watches that a replica serves.</summary>
 public sealed class ObserveTests
 {
     private readonly WatchedPeer _peer = new();
 
     [Fact]
-    public void Who_knows_nothing_is_told_what_a_quorum_knows_also_of_an_election_without_candidates()
+    public void New_observer_receives_the_quorum_confirmed_state_even_for_a_vacant_election()
     {
         WatchTicket ticket = _peer.Submit(Election(seen: null));
         Assert.True(_peer.Waits(ticket));
@@ -19,7 +19,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void Another_leader_a_proclamation_and_a_resignation_are_told_each()
+    public void Observer_is_notified_of_a_new_leader_a_proclamation_and_a_resignation()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();
@@ -45,7 +45,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void What_changed_and_changed_back_before_anybody_looked_may_be_left_out()
+    public void Change_that_is_reverted_before_it_is_observed_may_be_skipped()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();
@@ -59,7 +59,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_replica_that_lags_does_not_tell_an_older_leader_than_the_caller_knows()
+    public void Lagging_replica_does_not_report_an_older_leader_than_the_caller_knows()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();
@@ -73,7 +73,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void Elections_are_judged_again_after_a_snapshot()
+    public void Election_watches_are_reevaluated_after_a_snapshot()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();
@@ -85,7 +85,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_session_is_told_all_that_it_holds_in_the_order_of_its_acquires()
+    public void Session_receives_all_of_its_grants_in_acquire_order()
     {
         long session = _peer.CreateSession();
         _peer.Commit(InSession(session, new Command { RequestId = 1, AcquireLock = new AcquireLock { Name = "z" } }));
@@ -105,7 +105,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_request_to_release_and_a_forced_release_are_told_to_the_holder_and_to_nobody_else()
+    public void Only_the_holder_is_notified_of_a_release_request_or_forced_release()
     {
         long holder = _peer.CreateSession();
         long other = _peer.CreateSession();
@@ -132,7 +132,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_maximum_hold_that_has_passed_is_told()
+    public void Holder_is_notified_when_the_maximum_hold_time_expires()
     {
         long session = _peer.CreateSession();
         _peer.Commit(InSession(session, new Command { AcquireLock = new AcquireLock { Name = "a", MaxHoldUs = 1_000_000 } }));
@@ -161,7 +161,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_session_that_ends_or_never_was_is_not_found()
+    public void Ended_or_unknown_session_returns_SessionNotFound()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();
@@ -178,7 +178,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_session_that_the_replica_has_not_heard_of_yet_is_waited_for()
+    public void Watch_waits_for_a_session_that_the_replica_has_not_applied_yet()
     {
         long session = _peer.CreateSession();
         WatchTicket ticket = _peer.Submit(Session(session, seen: 0));

@@ -29,7 +29,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void Another_term_at_its_index_means_that_it_has_not_happened()
+    public void Ticket_is_lost_when_a_different_term_is_applied_at_its_index()
     {
         CommandTicket ticket = Appended(5, One);
         Assert.Null(_open.Match(5, Two, _lost));
@@ -37,7 +37,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void A_new_leader_goes_on_with_the_tickets_that_are_in_its_log()
+    public void New_leader_keeps_only_the_tickets_that_are_in_its_log()
     {
         CommandTicket kept = Appended(5, One);
         CommandTicket gone = Appended(6, One);
@@ -47,7 +47,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void An_overdue_ticket_is_answered_once_and_its_entry_applies_without_it()
+    public void Overdue_ticket_completes_once_and_its_entry_is_applied_without_it()
     {
         CommandTicket ticket = Appended(5, One);
         _open.TakeOverdue(100, _lost);
@@ -57,7 +57,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void Who_awaits_the_decision_is_answered_when_the_entry_is_applied_however_late()
+    public void Ticket_that_awaits_the_decision_completes_when_its_entry_is_applied_however_late()
     {
         CommandTicket told = Appended(5, One);
         CommandTicket patient = Appended(6, One);
@@ -70,7 +70,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void Everyone_who_waits_for_one_acquire_hears_of_its_end_except_who_has_left()
+    public void All_remaining_waiters_for_an_acquire_are_notified_when_it_ends()
     {
         CommandTicket first = Appended(5, One);
         CommandTicket repeated = Appended(8, One);

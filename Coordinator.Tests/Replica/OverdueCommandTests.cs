@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Of a leader whose followers answer late.</summary>
+/// <summary>Tests a leader whose followers respond late.</summary>
 public sealed class OverdueCommandTests
 {
     private static readonly ReplicaOptions Options = new() { ConfigurationBytesMax = 1000, StorageBudgetElections = 0 };
@@ -23,7 +23,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public void Whoever_has_to_undo_an_acquire_hears_what_became_of_it_however_long_that_takes()
+    public void Caller_that_must_undo_an_acquire_receives_its_outcome_however_late()
     {
         CommandTicket told = Submit(Acquire("a"));
         CommandTicket undoing = Submit(Acquire("b"));
@@ -37,7 +37,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public void A_put_that_is_repeated_while_the_first_is_under_way_is_not_refused_for_a_configuration_that_was_filled_meanwhile()
+    public void Retry_of_a_pending_put_is_not_rejected_when_the_configuration_has_since_filled_up()
     {
         Command put = new() { SessionId = _session, RequestId = 1, PutConfig = new PutConfig { Key = "mine", Value = ByteString.CopyFrom(new byte[10]) } };
         Command other = new() { PutConfig = new PutConfig { Key = "large", Value = ByteString.CopyFrom(new byte[1000]) } };
@@ -57,7 +57,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public void Who_waits_at_a_replica_without_its_database_is_sent_away_once_the_others_have_gone_on_without_it()
+    public void Waiter_on_a_replica_without_its_database_gets_OutcomeUnknown_once_the_group_moves_on()
     {
         CommandTicket create = Submit(new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } });
         Acknowledge();
@@ -68,13 +68,13 @@ public sealed class OverdueCommandTests
             AcquireLock = new AcquireLock { Name = "a", WaitUs = CommandRules.UnboundedWait },
         });
         Acknowledge();
-        _peer.Turn(machine => machine.Halt(ServiceState.Suspended, "the test suspends it"));
+        _peer.Turn(machine => machine.Halt(ServiceState.Suspended, "suspended by the test"));
         long applied = _peer.Machine.GetStatus().AppliedIndex;
 
-        // While nobody decides anything, nothing is missed.
+        // As long as the group commits nothing, the waiter misses nothing.
         Wait(2 * Options.CommandTimeoutUs, applied);
         Assert.Null(AnswerOf(waiting));
-        // Most databases are back soon, and then the replica learns what was decided.
+        // Most database outages are short, and the replica then learns what was committed.
         Wait(Options.CommandTimeoutUs / 2, applied + 1);
         Assert.Null(AnswerOf(waiting));
         Wait(Options.CommandTimeoutUs, applied + 1);
@@ -82,7 +82,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public async Task An_acquire_that_nobody_can_ask_for_again_is_taken_back_when_it_is_granted_after_its_caller_was_told_that_nobody_knows()
+    public async Task Unrepeatable_acquire_is_undone_when_it_is_granted_after_the_caller_got_OutcomeUnknown()
     {
         var undone = new TaskCompletionSource<Command>(TaskCreationOptions.RunContinuationsAsynchronously);
         var waiter = new GrantWaiter(
@@ -109,7 +109,7 @@ public sealed class OverdueCommandTests
         Assert.True(undoing.CancelWait.ReleaseIfGranted);
     }
 
-    /// <summary>As the peer's loop does, once the machine has an answer.</summary>
+    /// <summary>Completes the future if the machine has a response for it, as the peer's loop does.</summary>
     private void Tell(CommandFuture future)
     {
         if (_peer.Completed.SingleOrDefault(done => done.Ticket == future).Answer is { } answer)
@@ -135,8 +135,8 @@ public sealed class OverdueCommandTests
     private CommandResult? AnswerOf(CommandTicket ticket) =>
         _peer.Completed.SingleOrDefault(done => done.Ticket == ticket).Answer?.Result;
 
-    /// <summary>The follower is heard, but has stored nothing new.</summary>
-    /// <param name="committed">What it says that is committed.</param>
+    /// <summary>Advances the time while the follower responds to heartbeats but stores no new entries.</summary>
+    /// <param name="committed">The commit index that the follower reports.</param>
     private void Wait(long forUs, long committed = 0)
     {
         for (long passedUs = 0; passedUs <= forUs; passedUs += Options.TickUs)

@@ -6,15 +6,17 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What only the leader and the driver can tell of a change of peers; what it makes of the membership is the
-/// state's.</summary>
+/// <summary>
+/// Tests the checks on a membership change that only the leader and the driver can make. The state machine tests cover
+/// the resulting membership.
+/// </summary>
 public sealed class PeerChangeTests
 {
     private static readonly PeerId Two = new(2);
     private static readonly PeerId Stranger = new(MachineUnderTest.NextPeerId);
 
     [Fact]
-    public void A_learner_that_lags_is_not_made_a_voter()
+    public void Lagging_learner_is_not_promoted()
     {
         var members = new ConfState { Voters = [new(1), Two], Learners = [new(3)] };
         var peer = new MachineUnderTest(members, new ReplicaOptions { PromotionLagMax = 0 });
@@ -28,7 +30,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_change_after_which_too_few_voters_answer_is_refused()
+    public void Change_that_leaves_too_few_responsive_voters_is_rejected()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -41,7 +43,7 @@ public sealed class PeerChangeTests
     [Theory]
     [InlineData(true, ErrorCode.Ok)]
     [InlineData(false, ErrorCode.QuorumAtRisk)]
-    public void A_new_leader_waits_to_hear_a_voter_that_the_quorum_needs_after_a_change(bool answers, ErrorCode outcome)
+    public void New_leader_waits_to_hear_from_a_voter_that_the_new_quorum_needs(bool answers, ErrorCode outcome)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -64,7 +66,7 @@ public sealed class PeerChangeTests
     [Theory]
     [InlineData(false, null)]
     [InlineData(true, ErrorCode.QuorumAtRisk)]
-    public void A_leader_that_has_heard_nobody_lately_adds_a_learner_but_no_voter(bool voter, ErrorCode? refusal)
+    public void Leader_without_recent_responses_adds_a_learner_but_not_a_voter(bool voter, ErrorCode? refusal)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -75,7 +77,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_second_change_waits_for_the_first()
+    public void Second_change_is_rejected_while_the_first_is_in_progress()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -91,7 +93,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_new_peer_is_sent_a_snapshot_of_what_is_applied_in_which_it_is_a_member()
+    public void New_peer_receives_a_snapshot_of_the_applied_state_that_includes_it_as_a_member()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -112,7 +114,8 @@ public sealed class PeerChangeTests
         Assert.Equal(snapshot.Index, CoordinationState.ReadSnapshot(snapshot.Data).AppliedIndex);
         Assert.Null(peer.Effects.WriteSnapshot);
 
-        // Lost on its way: the same again, though more has been applied since.
+        // If the snapshot is lost in transit, the leader resends the same one, even though it has applied more entries
+        // since.
         peer.Sent.Clear();
         peer.Turn(machine => machine.Submit(MachineUnderTest.Put("later")));
         Acknowledge(peer, Two);
@@ -124,7 +127,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_peer_that_has_left_is_not_heard()
+    public void Messages_from_a_removed_peer_are_ignored()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         Term term = peer.Machine.Raft.Term;
@@ -137,7 +140,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_peer_without_a_leader_learns_what_is_committed_from_whoever_knows()
+    public void Peer_without_a_leader_learns_the_commit_index_from_any_peer()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         Term term = peer.Machine.Raft.Term;
@@ -170,7 +173,7 @@ public sealed class PeerChangeTests
         Add = new AddPeer { PeerId = Stranger.Value, StorageId = ByteString.CopyFrom(MachineUnderTest.StorageIdOf(Stranger).ToByteArray(bigEndian: true)), Silo = "silo", Voter = voter },
     };
 
-    /// <returns>Why it was refused at once; null: it was proposed.</returns>
+    /// <returns>The error if the change was rejected immediately, or null if it was proposed.</returns>
     private static ErrorCode? Change(MachineUnderTest peer, PeerChange change, long afterUs = 1)
     {
         CommandTicket ticket = MachineUnderTest.Ticket(new Command { ChangePeers = new ChangePeers { Changes = { change } } });
@@ -179,7 +182,7 @@ public sealed class PeerChangeTests
             .Select(done => (ErrorCode?)done.Answer.Result.Error).SingleOrDefault();
     }
 
-    /// <summary>The peer has written the whole log; so has this one.</summary>
+    /// <summary>Completes the local writes and has the given peer acknowledge the whole log.</summary>
     private static void Acknowledge(MachineUnderTest peer, PeerId from)
     {
         peer.WriteAll();

@@ -6,7 +6,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Log time in a group that writes nothing (rules 10 and 12): what its next leader and its answers know of it.</summary>
+/// <summary>
+/// Tests log time in a group that writes nothing (rules 10 and 12), as seen by the next leader and by query responses.
+/// </summary>
 public sealed class QuietGroupTests
 {
     private const long Second = 1_000_000;
@@ -16,7 +18,7 @@ public sealed class QuietGroupTests
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void A_new_leader_ends_at_once_what_was_nearly_due_to_the_one_before()
+    public void New_leader_promptly_expires_a_session_that_was_almost_due_under_the_previous_leader()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         Term term = peer.Machine.Raft.Term;
@@ -43,7 +45,7 @@ public sealed class QuietGroupTests
     }
 
     [Fact]
-    public void Times_are_told_up_to_now_without_a_write()
+    public void Query_reports_current_held_and_remaining_times_without_a_write()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         peer.Elect(voter: 2);
@@ -61,7 +63,7 @@ public sealed class QuietGroupTests
     }
 
     [Fact]
-    public void Time_is_written_down_on_demand_only_if_something_could_become_due()
+    public void AdvanceTime_appends_an_entry_only_if_something_can_expire()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         peer.Elect(voter: 2);
@@ -78,7 +80,7 @@ public sealed class QuietGroupTests
     }
 
     [Fact]
-    public void A_refused_lease_is_called_a_lease()
+    public void Rejection_message_for_a_lease_refers_to_a_lease()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         peer.Elect(voter: 2);
@@ -89,7 +91,7 @@ public sealed class QuietGroupTests
     }
 
     [Fact]
-    public void A_command_of_a_later_level_is_refused_with_what_to_do()
+    public void Command_that_needs_a_higher_feature_level_is_rejected_with_upgrade_instructions()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options, FeatureLevels.GrantsHeldBack);
         peer.Elect(voter: 2);
@@ -115,7 +117,7 @@ public sealed class QuietGroupTests
         return peer.Completed.Single(done => done.Ticket == ticket).Answer;
     }
 
-    /// <summary>Peer 2 takes and answers all that the leader sends.</summary>
+    /// <summary>Advances time while peer 2 acknowledges everything that the leader sends.</summary>
     private static void Pass(MachineUnderTest peer, long forUs)
     {
         for (long us = 0; us < forUs; us += Options.TickUs)

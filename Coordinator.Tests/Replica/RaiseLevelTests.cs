@@ -7,7 +7,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>When a leader raises the group's feature level, and what a program does that doesn't support it (rule 25).</summary>
+/// <summary>
+/// Tests when a leader raises the group's feature level, and how a server version that does not support the level
+/// behaves (rule 25).
+/// </summary>
 public sealed class RaiseLevelTests
 {
     private static readonly ReplicaOptions OldProgram = new() { SupportedLevel = FeatureLevels.First };
@@ -16,7 +19,7 @@ public sealed class RaiseLevelTests
     private static readonly PeerReport New = new(FeatureLevels.Known, 0, 0);
 
     [Fact]
-    public void The_level_rises_when_an_operator_has_said_so_and_every_member_supports_it()
+    public void Feature_level_is_raised_when_an_operator_confirms_and_every_member_supports_it()
     {
         MachineUnderTest peer = Leader(WithLearner);
         Hear(peer, Old);
@@ -37,14 +40,14 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void A_member_that_does_not_answer_may_come_back_with_any_program()
+    public void Raise_is_rejected_while_a_member_does_not_respond()
     {
         MachineUnderTest peer = Leader(WithLearner);
         Hear(peer, New);
         long patienceUs = new ReplicaOptions().ElectionTimeoutUs + 1;
         CommandTicket raise = Raise();
         peer.Turn(machine => machine.Submit(raise), afterUs: patienceUs);
-        // Who has just begun to lead may hear it yet.
+        // // A newly elected leader waits, because the member may still respond.
         Assert.Empty(peer.Completed);
         peer.Turn(afterUs: patienceUs);
         CommandAnswer refused = Assert.Single(peer.Completed).Answer;
@@ -54,7 +57,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void What_an_earlier_activation_supported_does_not_count()
+    public void Level_reported_by_an_earlier_activation_is_ignored()
     {
         var peer = new MachineUnderTest(WithLearner, featureLevel: FeatureLevels.First);
         Hear(peer, New);
@@ -66,7 +69,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void A_leader_refuses_what_the_groups_level_does_not_know()
+    public void Leader_rejects_a_command_that_the_group_feature_level_does_not_support()
     {
         MachineUnderTest peer = Leader(WithLearner);
         long last = peer.Machine.Raft.LastIndex;
@@ -77,9 +80,9 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void A_program_that_does_not_support_the_level_stops_before_it_applies_it()
+    public void Replica_stops_before_applying_a_raise_to_an_unsupported_level()
     {
-        // The silo went back to the program before while the raise was on its way.
+        // // The silo was downgraded to the previous version while the raise was in flight.
         var raise = new Entry(new Term(1), MachineUnderTest.FirstIndex, EntryType.Normal, Raise().Payload);
         var peer = new MachineUnderTest(
             new ConfState { Voters = [new(1), new(2)] }, OldProgram, FeatureLevels.First, stored: loaded => loaded with { Entries = [raise] });
@@ -104,7 +107,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void A_stored_state_of_a_level_that_the_program_does_not_support_stops_it_at_its_start()
+    public void Replica_stops_at_startup_if_the_stored_state_has_an_unsupported_level()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, OldProgram, FeatureLevels.Known);
         IsStopped(peer.Machine);
@@ -114,7 +117,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void A_stored_state_of_such_a_level_stops_it_when_it_activates_again()
+    public void Replica_stops_on_reactivation_if_the_stored_state_has_an_unsupported_level()
     {
         MachineUnderTest peer = OldFollower();
         peer.Receive(new Message { Type = MessageType.Heartbeat, From = new PeerId(2), Term = new Term(5) });
@@ -126,7 +129,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void A_leaders_snapshot_of_such_a_level_stops_it_before_it_is_stored()
+    public void Replica_stops_before_storing_a_leader_snapshot_with_an_unsupported_level()
     {
         MachineUnderTest peer = OldFollower();
         peer.Receive(new Message

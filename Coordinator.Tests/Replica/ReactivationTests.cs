@@ -5,13 +5,13 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a machine says and does after its write's fate was open (rule 4).</summary>
+/// <summary>Tests how a replica behaves after a write with an unknown outcome (rule 4).</summary>
 public sealed class ReactivationTests
 {
-    // Another peer may have got the entry and lead later: only a committed entry in its place says that it has not
-    // happened (Raft §5.4.2, figure 8).
+    // // Another peer may have received the entry and may become the leader later. Only a different committed entry at
+    // the same index proves that the command did not take effect (Raft §5.4.2, figure 8).
     [Fact]
-    public void A_command_that_a_new_leaders_own_log_lacks_may_still_happen()
+    public void Command_missing_from_the_log_of_the_new_leader_has_an_unknown_outcome()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -30,7 +30,7 @@ public sealed class ReactivationTests
     }
 
     [Fact]
-    public void A_snapshot_stored_before_a_membership_change_is_sent_with_the_membership_in_it()
+    public void Snapshot_stored_before_a_membership_change_is_sent_with_the_membership_it_contains()
     {
         var peer = new MachineUnderTest(new ConfState { Voters = [new(1)], Learners = [new(2)] });
         peer.Elect(voter: 0);
@@ -60,7 +60,7 @@ public sealed class ReactivationTests
     }
 
     [Fact]
-    public void A_database_that_fails_again_and_again_does_not_keep_a_snapshot_from_becoming_due()
+    public void Repeated_database_failures_do_not_prevent_a_snapshot_from_becoming_due()
     {
         var peer = new MachineUnderTest(
             new ConfState { Voters = [new(1)] }, new ReplicaOptions { SnapshotEntries = 6, TailEntries = 0 });

@@ -16,7 +16,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void A_read_that_arrives_during_a_round_waits_for_the_next()
+    public void Read_that_arrives_during_a_round_waits_for_the_next_round()
     {
         QueryTicket first = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -26,7 +26,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void A_round_serves_once_the_quorum_and_the_epoch_are_confirmed_and_its_index_is_applied()
+    public void Round_is_served_once_quorum_and_epoch_are_confirmed_and_its_index_is_applied()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -41,7 +41,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void An_overdue_round_is_asked_again_and_an_answer_that_takes_longer_than_that_serves_its_reads()
+    public void Overdue_round_is_retried_and_a_late_response_still_serves_its_reads()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -58,7 +58,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void A_new_leader_asks_anew_for_what_it_asked_for_as_a_follower()
+    public void New_leader_restarts_the_round_that_it_began_as_a_follower()
     {
         QueryTicket ticket = Add();
         ReadRound asFollower = _rounds.TryBegin(0)!;
@@ -75,7 +75,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void A_lost_leadership_takes_what_is_unconfirmed_and_leaves_what_is_confirmed()
+    public void Losing_leadership_removes_unconfirmed_reads_and_keeps_confirmed_reads()
     {
         QueryTicket confirmed = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -90,7 +90,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void Reads_past_their_deadline_are_taken_and_the_others_stay()
+    public void TakeOverdue_removes_only_reads_that_are_past_their_deadline()
     {
         QueryTicket early = Add();
         var late = new QueryTicket(new Query()) { DeadlineUs = 2_000 };
@@ -101,7 +101,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void A_confirmed_read_whose_index_is_not_applied_in_time_is_taken_too()
+    public void TakeOverdue_removes_a_confirmed_read_whose_index_is_not_applied_in_time()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;

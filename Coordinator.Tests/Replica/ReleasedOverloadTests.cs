@@ -5,11 +5,11 @@ using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Released members that the product no longer calls still work.</summary>
+/// <summary>Verifies that released API members that the product no longer calls still work.</summary>
 public sealed class ReleasedOverloadTests
 {
     [Fact]
-    public void A_shell_without_a_wall_clock_stores_snapshots_as_whole_buffers()
+    public void Host_without_a_wall_clock_can_store_snapshots_as_single_buffers()
     {
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, new ReplicaOptions { SnapshotEntries = 1 });
         peer.Elect(voter: 0);
@@ -25,7 +25,7 @@ public sealed class ReleasedOverloadTests
     }
 
     [Fact]
-    public void The_state_hash_is_equal_for_equal_states_and_covers_values()
+    public void State_hash_is_equal_for_equal_states_and_includes_values()
     {
         Group first = new(), second = new();
         first.Put("key", "a");
@@ -36,7 +36,7 @@ public sealed class ReleasedOverloadTests
     }
 
     [Fact]
-    public void A_saved_state_keeps_the_values_that_it_was_created_with()
+    public void SavedState_keeps_the_values_that_it_was_created_with()
     {
         ReadOnlyMemory<byte> bytes = new byte[] { 1 };
         SavedState saved = new SavedState(Guid.Empty, 1, 2, new Term(3), 4, 5, 6, default) with { Index = 7, Bytes = bytes };

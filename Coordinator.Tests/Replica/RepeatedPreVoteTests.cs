@@ -3,7 +3,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>A pre-vote that the others do not answer, since they still trust the leader.</summary>
+/// <summary>Tests a pre-vote that the other peers ignore because they still consider the leader alive.</summary>
 public sealed class RepeatedPreVoteTests
 {
     private static readonly ReplicaOptions Options = new();
@@ -11,20 +11,20 @@ public sealed class RepeatedPreVoteTests
     private readonly MachineUnderTest _peer = new(MachineUnderTest.ThreeVoters, Options);
 
     [Fact]
-    public void It_is_asked_for_again_a_few_times_long_before_another_time_out()
+    public void Pre_vote_is_retried_a_few_times_before_the_next_election_timeout()
     {
         _peer.Turn(machine => machine.Campaign());
         _peer.WriteAll();
         Assert.Equal(1, Asked());
         Pass(Options.ElectionTicks - 1);
         Assert.Equal(4, Asked());
-        // Whoever cannot reach the others is no louder than before from then on.
+        // // After that, a peer that cannot reach the others sends pre-votes only at the normal rate.
         Pass(10 * Options.ElectionTicks);
         Assert.InRange(Asked(), 5, 10);
     }
 
     [Fact]
-    public void Once_granted_no_more_is_asked_for()
+    public void Granted_pre_vote_is_not_retried()
     {
         _peer.Turn(machine => machine.Campaign());
         _peer.WriteAll();
@@ -40,7 +40,7 @@ public sealed class RepeatedPreVoteTests
         Assert.Equal(0, Asked());
     }
 
-    /// <summary>How often each of the others was, since the last look.</summary>
+    /// <summary>Returns the number of pre-vote requests sent to each other peer since the last call.</summary>
     private int Asked()
     {
         int asked = _peer.Sent.Count(sent => sent.Message.Type == MessageType.PreVote && sent.To == new PeerId(2));

@@ -4,7 +4,9 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Quiescence (rule 24): who goes to rest, what wakes it, and what the time asleep counts for.</summary>
+/// <summary>
+/// Tests quiescence (rule 24): when a peer quiesces, what wakes it, and how the quiesced time is counted.
+/// </summary>
 public sealed class RestTests
 {
     private const long AsleepUs = 3_600_000_000;
@@ -14,7 +16,7 @@ public sealed class RestTests
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void A_leader_asks_and_sleeps_when_all_have_said_that_they_do()
+    public void Leader_requests_quiescence_and_quiesces_when_all_followers_agree()
     {
         Scene scene = Scene.OfLeader();
         scene.Tick(until: () => scene.Asks);
@@ -32,7 +34,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_leader_does_not_ask_before_it_was_idle_for_so_long_nor_where_it_may_not()
+    public void Leader_does_not_request_quiescence_before_the_idle_period_or_when_it_is_disabled()
     {
         Scene scene = Scene.OfLeader();
         scene.Tick(until: () => scene.Asks);
@@ -47,7 +49,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_group_with_a_session_or_a_follower_that_lags_is_not_asked()
+    public void Leader_does_not_request_quiescence_while_a_session_exists_or_a_follower_lags()
     {
         Scene scene = Scene.OfLeader();
         scene.Execute(new Command { CreateSession = new CreateSession { Nonce = Google.Protobuf.ByteString.CopyFrom(new byte[16]), TtlUs = 60_000_000 } });
@@ -64,7 +66,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_leader_that_is_asked_after_a_long_sleep_calls_the_others_and_leads_on()
+    public void Leader_woken_by_a_request_sends_heartbeats_and_keeps_leadership()
     {
         Scene scene = Scene.OfSleepingLeader();
         Term term = scene.Machine.Raft.Term;
@@ -77,7 +79,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_read_after_the_sleep_waits_for_a_quorum_and_for_the_own_epoch()
+    public void Read_after_quiescence_waits_for_a_quorum_and_an_epoch_check()
     {
         Scene scene = Scene.OfSleepingLeader();
         scene.Peer.Turn(machine => machine.Submit(new QueryTicket(new Query { GetConfig = new GetConfig { Key = "k" } })), afterUs: AsleepUs);
@@ -89,7 +91,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_leader_that_nobody_answers_after_the_sleep_steps_down_a_time_out_later()
+    public void Woken_leader_that_gets_no_response_steps_down_after_an_election_timeout()
     {
         Scene scene = Scene.OfSleepingLeader();
         scene.IsAlone = true;
@@ -102,7 +104,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void The_time_asleep_is_in_the_first_stamp_after_it()
+    public void First_timestamp_after_quiescence_includes_the_quiesced_time()
     {
         Scene scene = Scene.OfLeader();
         scene.Execute(new Command { PutConfig = new PutConfig { Key = "k" } });
@@ -115,7 +117,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_leader_that_stops_in_its_sleep_wakes_the_others()
+    public void Quiesced_leader_that_stops_wakes_its_followers()
     {
         Scene scene = Scene.OfSleepingLeader();
         scene.Peer.Turn(machine => machine.Halt(ServiceState.Stopped, "test"));
@@ -125,7 +127,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_leader_that_breaks_as_it_wakes_has_called_the_others()
+    public void Leader_that_fails_while_waking_still_wakes_its_followers()
     {
         Scene scene = Scene.OfSleepingLeader();
         scene.Machine.BeginTurn(AsleepUs * 2, unixMs: 0);
@@ -136,7 +138,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_follower_that_is_asked_agrees_and_neither_campaigns_nor_asks_its_storage()
+    public void Follower_agrees_to_quiesce_and_then_neither_campaigns_nor_queries_its_storage()
     {
         MachineUnderTest peer = SleepingFollower();
         Envelope answer = peer.Sent.Last();
@@ -150,7 +152,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_follower_that_is_asked_with_another_commit_index_or_something_open_does_not_agree()
+    public void Follower_does_not_quiesce_with_a_different_commit_index_or_a_pending_request()
     {
         MachineUnderTest peer = FollowerOfThree();
         peer.Receive(Heartbeat(peer, peer.Machine.Raft.CommitIndex - 1), atRest: true);
@@ -166,7 +168,7 @@ public sealed class RestTests
     [InlineData("vote request")]
     [InlineData("request")]
     [InlineData("link lost")]
-    public void A_sleeping_follower_wakes_and_gives_its_leader_a_whole_time_out(string waker)
+    public void Quiesced_follower_wakes_and_waits_a_full_election_timeout_for_its_leader(string waker)
     {
         MachineUnderTest peer = SleepingFollower();
         peer.Sent.Clear();
@@ -187,7 +189,7 @@ public sealed class RestTests
         }
 
         Assert.False(peer.Machine.IsQuiesced);
-        // But for its own word the leader would sleep on, and be silent.
+        // // Without this message from the follower, the leader would stay quiesced and send nothing.
         Assert.Single(peer.Sent, sent => sent is { AtRest: false, Message: { Type: MessageType.HeartbeatResp, Context.IsEmpty: true } } && sent.To == Three);
         peer.Sent.Clear();
         for (int i = 0; i < Options.ElectionTicks - 1; i++)
@@ -199,7 +201,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_learner_that_a_late_message_woke_calls_the_leader_that_sleeps_on_its_word()
+    public void Learner_woken_by_a_late_message_wakes_the_quiesced_leader()
     {
         MachineUnderTest peer = SleepingFollower(new ConfState { Voters = [Two, Three], Learners = [new(1)] });
         peer.Receive(Heartbeat(peer, peer.Machine.Raft.CommitIndex));
@@ -212,7 +214,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void News_of_a_followers_death_lets_all_sleep()
+    public void Failure_of_a_follower_does_not_wake_the_other_peers()
     {
         MachineUnderTest peer = SleepingFollower();
         peer.Turn(machine => machine.ForgetLeader(Two));
@@ -225,7 +227,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void A_linearizable_read_at_a_sleeping_follower_asks_its_leader()
+    public void Linearizable_read_on_a_quiesced_follower_contacts_the_leader()
     {
         MachineUnderTest peer = SleepingFollower();
         peer.Sent.Clear();
@@ -275,7 +277,7 @@ public sealed class RestTests
     private static Message Heartbeat(MachineUnderTest peer, long commit) =>
         new() { Type = MessageType.Heartbeat, From = Three, Term = peer.Machine.Raft.Term, Commit = commit };
 
-    /// <summary>Peer 1 leads, and two followers take all that it sends.</summary>
+    /// <summary>A group in which peer 1 is the leader and two followers acknowledge everything that it sends.</summary>
     private sealed class Scene
     {
         private Scene(ReplicaOptions options)
@@ -289,7 +291,7 @@ public sealed class RestTests
 
         public ReplicaMachine Machine => Peer.Machine;
 
-        /// <summary>By the last heartbeats.</summary>
+        /// <summary>Gets a value indicating whether the latest heartbeats requested quiescence.</summary>
         public bool Asks { get; private set; }
 
         public PeerId Lagging { get; set; }
@@ -314,7 +316,7 @@ public sealed class RestTests
             Peer.Sent.Clear();
         }
 
-        /// <summary>A read that needs nobody: but somebody was there.</summary>
+        /// <summary>Submits a serializable read, which involves no other peer but counts as activity.</summary>
         public void Ask()
         {
             Peer.Turn(machine => machine.Submit(new QueryTicket(new Query { GetConfig = new GetConfig { Key = "k" }, Serializable = true })));

@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a caller has seen, no replica unsays (rule 23).</summary>
+/// <summary>Verifies that no replica returns state older than what the caller has already seen (rule 23).</summary>
 public sealed class SeenIndexTests
 {
     private const long Applied = MachineUnderTest.FirstIndex - 1;
@@ -13,7 +13,7 @@ public sealed class SeenIndexTests
     private readonly MachineUnderTest _peer = new(MachineUnderTest.ThreeVoters);
 
     [Fact]
-    public void A_serializable_read_is_answered_at_once_where_all_that_was_seen_is_applied()
+    public void Serializable_read_completes_immediately_if_the_seen_index_is_applied()
     {
         _peer.Turn(machine => machine.Submit(Read(seen: Applied)));
 
@@ -21,7 +21,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void A_replica_that_is_behind_waits_until_it_has_caught_up()
+    public void Lagging_replica_delays_the_read_until_it_has_caught_up()
     {
         Term term = _peer.Machine.Raft.Term;
         QueryTicket read = Read(seen: Applied + 1);
@@ -45,7 +45,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void A_replica_that_stays_behind_says_so_in_time()
+    public void Replica_that_stays_behind_returns_ReplicaBehind_at_the_query_timeout()
     {
         _peer.Turn(machine => machine.Submit(Read(seen: Applied + 1)));
         _peer.Turn(afterUs: new ReplicaOptions().QueryTimeoutUs);
@@ -54,7 +54,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void Whoever_waits_for_a_replica_that_stops_is_told()
+    public void Waiting_read_fails_with_Stopping_when_the_replica_stops()
     {
         _peer.Turn(machine => machine.Submit(Read(seen: Applied + 1)));
         _peer.Turn(machine => machine.Halt(ServiceState.Stopped, "the test stops it"));
@@ -63,7 +63,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void A_group_that_does_not_have_what_was_seen_raises_the_alarm()
+    public void Seen_index_beyond_the_log_of_the_group_is_reported_as_a_rollback()
     {
         var alone = new MachineUnderTest(new ConfState { Voters = [new(1)] });
         alone.Elect(voter: 0);
@@ -82,7 +82,7 @@ public sealed class SeenIndexTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_read_at_a_revision_above_the_replicas_waits_for_it(bool lists)
+    public void Read_at_a_revision_that_the_replica_has_not_applied_waits_for_it(bool lists)
     {
         Term term = _peer.Machine.Raft.Term;
         QueryTicket read = ReadAt(_peer.Machine.State.Revision + 1, lists);
@@ -107,7 +107,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void A_replica_that_stays_behind_a_revision_does_not_say_that_it_is_in_the_future()
+    public void Replica_that_stays_behind_a_revision_returns_ReplicaBehind_instead_of_RevisionInFuture()
     {
         _peer.Turn(machine => machine.Submit(ReadAt(_peer.Machine.State.Revision + 1, lists: false)));
         _peer.Turn(afterUs: new ReplicaOptions().QueryTimeoutUs);
@@ -116,7 +116,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void The_group_says_that_a_revision_is_in_the_future()
+    public void Linearizable_read_at_a_future_revision_returns_RevisionInFuture()
     {
         var alone = new MachineUnderTest(new ConfState { Voters = [new(1)] });
         alone.Elect(voter: 0);

@@ -5,7 +5,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Renewals of leases that come in one turn share an entry, and nobody can tell by his answer.</summary>
+/// <summary>
+/// Verifies that lease renewals submitted in the same turn share one log entry, and that callers receive the same
+/// responses as for separate entries.
+/// </summary>
 public sealed class SharedRenewalTests
 {
     private const long TtlUs = 1_000_000;
@@ -20,7 +23,7 @@ public sealed class SharedRenewalTests
     [Theory]
     [InlineData(FeatureLevels.LeasesKeptAlive, 1)]
     [InlineData(FeatureLevels.LeasesKeptAlive - 1, Leases)]
-    public void They_are_answered_as_one_alone_is_once_they_are_committed_and_their_leases_last_from_then_on(int level, int entries)
+    public void Batched_renewals_complete_like_single_renewals_after_commit_and_extend_their_leases(int level, int entries)
     {
         Begin(level);
         CommandTicket alone = Assert.Single(Submit(Renew(0)));
@@ -38,9 +41,11 @@ public sealed class SharedRenewalTests
         Assert.Equal(0, HoldingsAfter(100_000));
     }
 
-    /// <summary>Their entries have no stamps, so the next leader has nothing else to tell how late it is.</summary>
+    /// <summary>
+    /// The renewal entries have no timestamps, so the next leader has no other source for the current log time.
+    /// </summary>
     [Fact]
-    public void After_all_peers_were_killed_a_lease_is_renewed_alone_and_the_others_end_in_their_time()
+    public void After_all_peers_crash_a_single_renewal_succeeds_and_the_other_leases_expire_on_time()
     {
         Begin();
         for (int round = 0; round < 20; round++)
@@ -65,7 +70,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void A_lease_that_ends_before_the_entry_is_applied_is_not_renewed()
+    public void Lease_that_ends_before_the_entry_is_applied_is_not_renewed()
     {
         Begin();
         Submit(Release(3));
@@ -76,7 +81,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void None_passes_what_was_asked_for_before_it()
+    public void Renewal_does_not_overtake_an_earlier_command()
     {
         Begin();
         CommandTicket[] tickets = Submit([Release(0), .. RenewAll()]);
@@ -85,9 +90,9 @@ public sealed class SharedRenewalTests
         Assert.Equal((ErrorCode.LeaseNotFound, ErrorCode.Ok), (ResultOf(tickets[1]).Error, ResultOf(tickets[2]).Error));
     }
 
-    /// <summary>Rule 28.</summary>
+    /// <summary>Verifies rule 28.</summary>
     [Fact]
-    public void A_right_that_is_taken_away_before_the_entry_is_applied_counts()
+    public void Permission_revoked_before_the_entry_is_applied_denies_the_renewals()
     {
         Begin();
         Submit(new Command { Identity = Operator, PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } } });
@@ -99,7 +104,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void Those_of_anybody_but_the_very_owner_have_entries_of_their_own()
+    public void Renewals_from_an_identity_that_differs_from_the_owner_get_separate_entries()
     {
         Begin();
         Submit([.. RenewAll().Select(renewal => new Command(renewal) { Identity = new Identity(Owner) { Groups = { "new" } } })]);
@@ -108,7 +113,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void Each_is_told_when_nobody_knows_what_became_of_the_entry()
+    public void Every_renewal_fails_with_OutcomeUnknown_if_the_outcome_of_the_entry_is_unknown()
     {
         Begin();
         CommandTicket[] renewals = Submit(RenewAll());

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Replica;
 public sealed class SlowStorageTests
 {
     [Fact]
-    public void A_leader_whose_storage_falls_behind_refuses_proposals_and_hands_leadership_over()
+    public void Leader_whose_storage_falls_behind_rejects_proposals_and_transfers_leadership()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, new ReplicaOptions { UnwrittenBytesMax = 1_000 });
         peer.Elect(voter: 2);
@@ -34,7 +34,7 @@ public sealed class SlowStorageTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_leader_whose_storage_stands_still_hands_leadership_over_and_then_lets_its_followers_go(bool isWriting)
+    public void Leader_whose_storage_stalls_transfers_leadership_and_then_stops_sending_heartbeats(bool isWriting)
     {
         var options = new ReplicaOptions();
         MachineUnderTest peer = LeaderOf(options);
@@ -42,7 +42,8 @@ public sealed class SlowStorageTests
             peer.Turn(machine => machine.Submit(MachineUnderTest.Put("stuck")));
         peer.Sent.Clear();
         long budgetUs = options.StorageBudgetElections * options.ElectionTimeoutUs;
-        // A log that can't be flushed: epochs are read, and no write comes back; or nothing comes back at all.
+        // // Either the log cannot be flushed, so epoch reads succeed but writes never complete, or the database does
+        // not respond at all.
         List<(long AtUs, MessageType Type)> sent = Run(peer, options, 4 * budgetUs, answersReads: isWriting);
 
         (long firstUs, _) = sent.First(one => one.Type == MessageType.TimeoutNow);
@@ -53,7 +54,7 @@ public sealed class SlowStorageTests
     }
 
     [Fact]
-    public void A_leader_whose_storage_is_merely_slow_keeps_leading_and_so_does_one_that_shares_its_database()
+    public void Leader_keeps_leadership_if_its_storage_is_only_slow_or_its_database_is_shared()
     {
         var options = new ReplicaOptions();
         MachineUnderTest slow = LeaderOf(options);
@@ -71,7 +72,7 @@ public sealed class SlowStorageTests
     }
 
     [Fact]
-    public void A_follower_finishes_a_snapshot_that_takes_long_to_store_though_newer_ones_come()
+    public void Follower_finishes_storing_a_slow_snapshot_although_newer_snapshots_arrive()
     {
         var peer = new WatchedPeer();
         peer.Put("first");
@@ -96,7 +97,9 @@ public sealed class SlowStorageTests
         return peer;
     }
 
-    /// <summary>Tick by tick, with a follower that answers all it is sent and keeps up.</summary>
+    /// <summary>
+    /// Runs the leader tick by tick with a follower that acknowledges every entry and stays up to date.
+    /// </summary>
     private static List<(long AtUs, MessageType Type)> Run(MachineUnderTest peer, ReplicaOptions options, long durationUs, bool answersReads)
     {
         var sent = new List<(long AtUs, MessageType Type)>();

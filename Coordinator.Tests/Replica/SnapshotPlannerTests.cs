@@ -4,7 +4,9 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>When a snapshot is due: the longer the last one was, the more entries it has to make up for.</summary>
+/// <summary>
+/// Tests when a snapshot is due. The larger the previous snapshot was, the more entries are required.
+/// </summary>
 public sealed class SnapshotPlannerTests
 {
     private const int Mebibyte = 1 << 20;
@@ -15,18 +17,18 @@ public sealed class SnapshotPlannerTests
     [InlineData(15 * Mebibyte, 10)]
     [InlineData(16 * Mebibyte, 20)]
     [InlineData(1_000 * Mebibyte, 40)]
-    public void A_long_snapshot_is_written_less_often(long lastBytes, int entries)
+    public void Large_snapshot_is_written_less_often(long lastBytes, int entries)
     {
         SnapshotPlanner planner = After(lastBytes);
         Assert.Equal(entries, EntriesUntilDue(planner, entryBytes: 0));
     }
 
     [Fact]
-    public void Long_entries_make_one_due_however_long_the_last_one_was() =>
+    public void Large_entries_make_a_snapshot_due_regardless_of_the_previous_snapshot_size() =>
         Assert.Equal(5, EntriesUntilDue(After(1_000 * Mebibyte), entryBytes: 200));
 
     [Fact]
-    public void One_that_is_asked_for_is_due_at_once()
+    public void Requested_snapshot_is_due_immediately()
     {
         SnapshotPlanner planner = After(1_000 * Mebibyte);
         planner.AskFor();
@@ -34,7 +36,7 @@ public sealed class SnapshotPlannerTests
     }
 
     [Fact]
-    public void Entries_that_an_earlier_activation_has_applied_count() => Assert.True(new SnapshotPlanner(
+    public void Entries_applied_by_an_earlier_activation_count_toward_the_next_snapshot() => Assert.True(new SnapshotPlanner(
         Options, new SnapshotPointer(1, 1, 100, new Term(1), 0, 0), epoch: 2, appliedIndex: 110).IsDue);
 
     private static SnapshotPlanner After(long lastBytes) =>

@@ -6,7 +6,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Whose state is taken for the group's, and what a replica does that has another (rule 9).</summary>
+/// <summary>
+/// Tests which state hash is accepted as the group's, and how a replica with a different hash behaves (rule 9).
+/// </summary>
 public sealed class StateCheckTests
 {
     private const long Check = 100;
@@ -22,7 +24,7 @@ public sealed class StateCheckTests
     [InlineData("7 - 9", 0, true)]
     [InlineData("7 8 9", 0, true)]
     [InlineData("- - -", 0, false)]
-    public void Only_a_majoritys_hash_is_laid_down(string reports, ulong hash, bool disputed) =>
+    public void Only_a_hash_reported_by_a_majority_is_verified(string reports, ulong hash, bool disputed) =>
         IsJudged(Three, reports, hash, disputed);
 
     [Theory]
@@ -30,11 +32,11 @@ public sealed class StateCheckTests
     [InlineData("7 7 7 9 9", 0, true)]
     [InlineData("9 7 7 7 -", 7, false)]
     [InlineData("7 7 - 7 -", 0, false)]
-    public void In_a_joint_configuration_both_halves_must_have_it(string reports, ulong hash, bool disputed) =>
+    public void Joint_configuration_requires_a_majority_for_the_hash_in_both_halves(string reports, ulong hash, bool disputed) =>
         IsJudged(Joint, reports, hash, disputed);
 
     [Fact]
-    public void A_comparison_of_very_much_is_due_more_rarely()
+    public void Check_of_a_large_state_is_due_less_often()
     {
         var checks = new StateChecks(new ReplicaOptions());
         Assert.True(checks.IsDue(10_000, 1_000_000, bytes: 10_000_000));
@@ -43,7 +45,7 @@ public sealed class StateCheckTests
     }
 
     [Fact]
-    public void A_dispute_ends_with_the_next_majority()
+    public void Dispute_ends_when_a_majority_agrees_in_a_later_check()
     {
         var checks = new StateChecks(new ReplicaOptions());
         checks.Judge(Three, peer => new CheckMarker(Check, (ulong)peer.Value));
@@ -53,7 +55,7 @@ public sealed class StateCheckTests
     }
 
     [Fact]
-    public void A_leader_that_finds_itself_in_the_minority_takes_itself_out()
+    public void Leader_whose_hash_is_in_the_minority_quarantines_itself()
     {
         MachineUnderTest peer = Leader();
         CheckAgainst(peer, (index, hash) => new PeerReport(FeatureLevels.Known, index, hash ^ 1));
@@ -69,7 +71,7 @@ public sealed class StateCheckTests
     }
 
     [Fact]
-    public void A_leader_that_agrees_goes_on()
+    public void Leader_whose_hash_matches_the_majority_keeps_running()
     {
         MachineUnderTest peer = Leader();
         CheckAgainst(peer, (index, hash) => new PeerReport(FeatureLevels.Known, index, hash));
@@ -78,7 +80,7 @@ public sealed class StateCheckTests
     }
 
     [Fact]
-    public void Where_no_majority_agrees_nobody_goes_and_the_leader_says_so()
+    public void Without_a_majority_no_peer_is_quarantined_and_the_leader_reports_a_dispute()
     {
         MachineUnderTest peer = Leader();
         CheckAgainst(peer, (index, hash) => new PeerReport(FeatureLevels.Known, index, hash ^ 1), voters: [2]);
@@ -87,7 +89,7 @@ public sealed class StateCheckTests
     }
 
     [Fact]
-    public void An_idle_group_checks_nothing()
+    public void Idle_group_runs_no_state_checks()
     {
         MachineUnderTest peer = Leader();
         PutsUntilCheck(peer, 1);
@@ -111,7 +113,9 @@ public sealed class StateCheckTests
         Assert.Equal(disputed, checks.IsDisputed);
     }
 
-    /// <summary>Two checks: of the first the others say what they had, the second lays down who is right.</summary>
+    /// <summary>
+    /// Runs two checks. The other peers report their hashes for the first, and the second records the verified hash.
+    /// </summary>
     private static void CheckAgainst(MachineUnderTest peer, Func<long, ulong, PeerReport> report, long[]? voters = null)
     {
         PutsUntilCheck(peer, 1);

@@ -6,7 +6,9 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a new activation does before it takes part: rule 4's comparison, sentence by sentence.</summary>
+/// <summary>
+/// Tests each clause of the storage comparison (rule 4) that a new activation performs before it participates.
+/// </summary>
 public sealed class StorageComparisonTests
 {
     private const long StoredEpoch = 5;
@@ -18,7 +20,7 @@ public sealed class StorageComparisonTests
     private static readonly ReplicaOptions Options = new();
 
     [Fact]
-    public void It_asks_all_others_and_says_nothing_else_until_they_have_answered()
+    public void Activation_queries_all_other_peers_and_sends_nothing_else_until_they_respond()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -32,7 +34,8 @@ public sealed class StorageComparisonTests
         Assert.Equal(new StorageWitness(Mark(StoredEpoch, StoredWrite), Now), record);
         Assert.DoesNotContain(Sent(peer), sent => sent.Type != MessageType.StorageQuestion);
 
-        // Its epoch is in the file: it takes part, and hears what came meanwhile.
+        // // Once its epoch is in the marker file, the peer participates and processes the messages that arrived in the
+        // meantime.
         peer.Turn(machine => machine.WitnessRecorded(record.Mark));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.WriteAll();
@@ -40,7 +43,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Peers_that_start_together_answer_each_other_before_they_take_part()
+    public void Peers_that_start_together_respond_to_each_other_before_they_participate()
     {
         MachineUnderTest peer = Activated((StorageWitness?)null, loaded => loaded with
         {
@@ -54,7 +57,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void An_activation_that_is_older_than_one_that_was_heard_is_told_so()
+    public void Query_from_an_older_activation_receives_the_latest_known_epoch()
     {
         MachineUnderTest peer = new(MachineUnderTest.ThreeVoters);
         peer.Turn(machine => machine.Receive(
@@ -65,7 +68,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void A_promise_that_another_has_seen_and_the_storage_lacks_quarantines_it_and_the_file_keeps_the_verdict()
+    public void Missing_write_that_another_peer_has_seen_quarantines_the_peer_and_the_marker_keeps_the_verdict()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -79,9 +82,9 @@ public sealed class StorageComparisonTests
     }
 
     [Theory]
-    [InlineData(StoredEpoch, StoredWrite, "an activation that the row has yet to have had")]
-    [InlineData(StoredEpoch - 1, StoredWrite + 1, "a write that the row has not")]
-    public void The_file_alone_is_enough_to_find_it(long epoch, long writeSeq, string what)
+    [InlineData(StoredEpoch, StoredWrite, "the marker records an activation that the row does not have")]
+    [InlineData(StoredEpoch - 1, StoredWrite + 1, "the marker records a write that the row does not have")]
+    public void Marker_file_alone_detects_a_rollback(long epoch, long writeSeq, string what)
     {
         MachineUnderTest peer = Activated(File() with { Mark = Mark(epoch, writeSeq) });
         peer.Turn();
@@ -90,7 +93,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void With_a_file_that_vouches_a_majority_is_enough_after_an_election_time_out()
+    public void With_a_matching_marker_a_majority_is_sufficient_after_an_election_timeout()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -112,7 +115,7 @@ public sealed class StorageComparisonTests
 
     [Theory]
     [MemberData(nameof(NotVouching))]
-    public void Without_one_all_other_voters_have_to_answer_and_another_timeline_alone_is_no_alarm(StorageWitness? file)
+    public void Without_a_matching_marker_all_voters_must_respond_and_a_new_timeline_alone_is_no_rollback(StorageWitness? file)
     {
         MachineUnderTest peer = Activated(file);
         peer.Turn();
@@ -126,11 +129,11 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Who_must_answer_is_as_the_furthest_of_those_who_answer_know_it()
+    public void Required_voters_are_taken_from_the_most_up_to_date_response()
     {
         MachineUnderTest peer = Activated((StorageWitness?)null);
         peer.Turn();
-        // Peer 3 has left, and peer 4 has come, after what is stored here.
+        // // Peer 3 left and peer 4 joined after the state that is stored here.
         Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((4L, MessageType.StorageQuestion), Sent(peer));
@@ -140,14 +143,14 @@ public sealed class StorageComparisonTests
     [Theory]
     [InlineData(StoredEpoch, ServiceState.Quarantined)]
     [InlineData(StoredEpoch + 4, ServiceState.Stopped)]
-    public void Of_a_later_activation_that_was_heard_the_row_tells_whose_it_is(long inRow, ServiceState expected)
+    public void Stored_epoch_decides_whether_a_reported_later_activation_is_a_rollback_or_a_takeover(long inRow, ServiceState expected)
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
         Answer(peer, 2, StoredEpoch + 4, StoredWrite);
         Answer(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
-        // The database may be away for now.
+        // // The database may be temporarily unavailable.
         peer.Turn(machine => machine.EpochUnavailable(StoredEpoch));
         Assert.Equal(StoredEpoch, peer.Effects.ReadEpoch);
         peer.Turn(machine => machine.EpochRead(StoredEpoch, inRow));
@@ -155,7 +158,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void One_that_is_heard_later_is_asked_then()
+    public void Peer_that_becomes_reachable_later_is_queried_then()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -171,7 +174,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Storage_that_knows_no_members_asks_who_speaks_to_it_and_then_all_that_the_answer_names()
+    public void Storage_without_membership_queries_the_first_sender_and_then_all_voters_in_its_response()
     {
         MachineUnderTest peer = Blank();
         peer.Turn(afterUs: 10 * Options.ElectionTimeoutUs);
@@ -188,7 +191,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Storage_that_is_again_as_it_was_when_it_was_new_is_found()
+    public void Storage_rolled_back_to_its_initial_blank_state_is_detected()
     {
         MachineUnderTest peer = Blank();
         Ask(peer, 2, MessageType.Heartbeat);
@@ -198,7 +201,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void An_answer_to_an_earlier_activation_does_not_count()
+    public void Response_to_an_earlier_activation_is_ignored()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -208,7 +211,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Where_an_operator_vouches_or_all_store_in_one_database_nobody_is_asked()
+    public void No_peer_is_queried_if_an_operator_trusts_the_storage_or_the_database_is_shared()
     {
         foreach (StorageEvidence evidence in (StorageEvidence[])[new(null) { IsTrusted = true }, new(null) { IsShared = true }])
         {
@@ -223,7 +226,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void What_was_heard_of_others_is_stored_and_an_idle_group_goes_on_writing_nothing()
+    public void Sightings_of_other_peers_are_stored_and_an_idle_group_still_writes_nothing()
     {
         MachineUnderTest peer = new(MachineUnderTest.ThreeVoters);
         Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9);
@@ -233,14 +236,16 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.WriteEnded(write.Epoch, WriteOutcome.Committed));
         for (int i = 0; i < 50; i++)
             Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9, afterUs: Options.LazyCommitUs / 4);
-        // Nor do the others write because of this write: it promises nothing.
+        // // This write promises nothing, so it does not cause the other peers to write either.
         Assert.Null(peer.TakeWrite());
         Assert.Equal(0, peer.Sent[^1].PromisedWriteSeq);
     }
 
     private static StorageMark Mark(long epoch, long writeSeq) => new(MachineUnderTest.StorageIdOf(Self), epoch, writeSeq);
 
-    /// <summary>Of the activation before, and of a promise before the last.</summary>
+    /// <summary>
+    /// Creates a marker from the previous activation that records an earlier write than the latest one.
+    /// </summary>
     private static StorageWitness File() => new(Mark(StoredEpoch - 1, StoredWrite - 10), Then);
 
     private static MachineUnderTest Activated(StorageWitness? file, Func<LoadedPeer, LoadedPeer>? stored = null) =>

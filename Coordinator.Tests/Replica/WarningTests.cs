@@ -3,17 +3,18 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a leader tells its operator.</summary>
+/// <summary>Tests the warnings that a leader reports to the operator.</summary>
 public sealed class WarningTests
 {
-    // These tests' database answers nothing, which is another warning's matter.
+    // // The database never responds in these tests. Disable the storage budget, which would cause an unrelated
+    // warning.
     private static readonly ReplicaOptions Options = new() { StorageBudgetElections = 0 };
 
     private readonly MachineUnderTest _test = new(MachineUnderTest.ThreeVoters, Options);
     private readonly List<ReplicaWarning> _warnings = [];
 
     [Fact]
-    public void A_leader_reports_the_follower_that_it_does_not_hear_and_not_the_other()
+    public void Leader_warns_only_about_the_follower_that_does_not_respond()
     {
         _test.Elect(voter: 2);
         for (long passedUs = 0; passedUs <= 5 * Options.ElectionTimeoutUs; passedUs += Options.TickUs)
@@ -24,7 +25,7 @@ public sealed class WarningTests
     }
 
     [Fact]
-    public void A_heartbeat_that_is_late_by_more_than_eight_tenths_of_the_election_timeout_is_reported()
+    public void Heartbeat_later_than_80_percent_of_the_election_timeout_causes_a_warning()
     {
         _test.Elect(voter: 2);
         Tick(Options.ElectionTimeoutUs * 7 / 10, heard: 2);
@@ -36,7 +37,7 @@ public sealed class WarningTests
     }
 
     [Fact]
-    public void A_follower_reports_nothing()
+    public void Follower_reports_no_warnings()
     {
         Tick(Options.ElectionTimeoutUs * 9 / 10, heard: 2);
         Assert.False(_test.Machine.IsLeader);

@@ -6,15 +6,15 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Watchers of random keys and prefixes, from random revisions on, with pages of random sizes, on a replica that is
-/// brought up to date by entries and by snapshots: each sees what a plain list of revisions has, once and in order.
+/// Runs watchers with random keys, prefixes, start revisions and page sizes on a replica that catches up through
+/// entries and snapshots. Each watcher must see the events of a simple reference list exactly once and in order.
 /// </summary>
 public sealed class WatchPropertyTests
 {
     private const int Steps = 300;
 
     [Fact]
-    public void Every_watcher_sees_each_revision_once_in_order_or_is_told_that_it_was_compacted()
+    public void Every_watcher_sees_each_revision_once_and_in_order_or_receives_Compacted()
     {
         int told = 0, compacted = 0, marks = 0;
         TestSeeds.Run(1, 60, seed =>
@@ -27,8 +27,8 @@ public sealed class WatchPropertyTests
             compacted += run.Compacted;
             marks += run.Marks;
         });
-        // Otherwise the runs would prove nothing.
-        Assert.True((told > 5_000 && compacted > 50 && marks > 500) || !TestSeeds.AreAll, $"told {told}, compacted {compacted}, marks {marks}");
+        // // The runs prove nothing unless they exercise each case often enough.
+        Assert.True((told > 5_000 && compacted > 50 && marks > 500) || !TestSeeds.AreAll, $"{told} events delivered, {compacted} compactions, {marks} progress notifications");
     }
 
     private sealed record Change(string Key, string? Before, string? After);
@@ -39,7 +39,10 @@ public sealed class WatchPropertyTests
 
         public required WatchTicket Ticket { get; set; }
 
-        /// <summary>0: it has asked from now on, and not been told yet what that is.</summary>
+        /// <summary>
+        /// Gets or sets the next expected revision. Zero means that the watch starts at the current revision, which is
+        /// not known yet.
+        /// </summary>
         public long Position { get; set; }
 
         public bool Sees(string key) =>
@@ -104,7 +107,7 @@ public sealed class WatchPropertyTests
             }
         }
 
-        /// <summary>Nothing that a watcher has not been told is left.</summary>
+        /// <summary>Verifies that every watcher has received all of its events.</summary>
         public void End()
         {
             _peer.CatchUp();
@@ -183,7 +186,8 @@ public sealed class WatchPropertyTests
             _peer.Turn(machine => machine.Forget(watcher.Ticket));
         }
 
-        // What is ahead of the replica asks a round; the leader answers it, and the replica has yet to catch up.
+        // // A watch that is ahead of the replica starts a read round. The leader confirms the round, but the replica
+        // must still catch up.
         private void ReadPages(bool mayBeCompacted)
         {
             if (_peer.Peer.Sent.Any(sent => sent.Message.Type == MessageType.ReadIndex))
@@ -201,12 +205,14 @@ public sealed class WatchPropertyTests
         {
             if (page.Error == ErrorCode.Compacted)
             {
-                // Only who begins, or whose replica took over a snapshot, may find that something is gone.
+                // // Only a new watch, or a watch whose replica installed a snapshot, may find that revisions were
+                // compacted.
                 Assert.True(_hasSkipped && watcher.Position <= page.CompactedRevision, Where(watcher));
                 Compacted++;
                 watcher.Position = page.CompactedRevision + 1;
             }
-            // A replica that has not caught up with its own read round for a while says so: asked again it goes on.
+            // // A replica that does not catch up with its read round in time returns NoQuorum. The watch continues
+            // when it is resubmitted.
             else if (page.Error != ErrorCode.NoQuorum)
             {
                 Assert.True(page.Error == ErrorCode.Ok, $"{Where(watcher)}: {page.Error}");

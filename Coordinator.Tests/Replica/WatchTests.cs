@@ -3,13 +3,13 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>What a replica tells those who watch configuration (rule 22).</summary>
+/// <summary>Tests the events that a replica delivers to configuration watchers (rule 22).</summary>
 public sealed class WatchTests
 {
     private readonly WatchedPeer _peer = new();
 
     [Fact]
-    public void A_watch_from_now_is_told_by_a_quorum_what_now_is()
+    public void Watch_from_the_current_revision_gets_that_revision_from_a_quorum()
     {
         _peer.Put("a");
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("a", from: 0));
@@ -24,7 +24,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void What_has_happened_is_told_at_once_and_what_comes_when_it_is_applied()
+    public void Past_events_are_delivered_immediately_and_new_events_when_they_are_applied()
     {
         _peer.Put("a", "1");
         _peer.Put("b", "2");
@@ -45,7 +45,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_deletion_names_its_revision_and_what_was_there()
+    public void Deletion_event_contains_its_revision_and_the_previous_value()
     {
         _peer.Put("a", "1");
         _peer.Commit(new Command { DeleteConfig = new DeleteConfig { Key = "a" } });
@@ -66,7 +66,7 @@ public sealed class WatchTests
     [InlineData("a/b", true)]
     [InlineData("a/b/c", false)]
     [InlineData("b", false)]
-    public void A_prefix_is_told_of_all_keys_that_begin_with_it(string prefix, bool isTold)
+    public void Prefix_watch_receives_events_for_all_keys_with_that_prefix(string prefix, bool isTold)
     {
         WatchTicket other = _peer.Submit(WatchedPeer.Prefix("a/b", from: 1));
         WatchTicket ticket = _peer.Submit(WatchedPeer.Prefix(prefix, from: 1));
@@ -81,7 +81,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Those_who_are_told_in_one_turn_are_told_in_the_order_in_which_they_asked()
+    public void Watches_notified_in_the_same_turn_complete_in_submission_order()
     {
         var asked = new List<WatchTicket>();
         for (int i = 0; i < 40; i++)
@@ -94,7 +94,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_start_above_what_the_replica_has_waits_until_it_has_caught_up()
+    public void Watch_that_starts_ahead_of_the_replica_waits_until_the_replica_catches_up()
     {
         _peer.Put("a");
         _peer.Put("a");
@@ -110,7 +110,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_start_above_what_the_group_has_is_in_the_future()
+    public void Watch_that_starts_ahead_of_the_group_returns_RevisionInFuture()
     {
         _peer.Put("a");
         _peer.CatchUp();
@@ -123,7 +123,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_start_that_was_compacted_says_what_can_still_be_read()
+    public void Watch_that_starts_at_a_compacted_revision_returns_the_compacted_revision()
     {
         for (int i = 0; i < 5; i++)
             _peer.Put("a");
@@ -138,7 +138,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Who_waits_is_not_caught_by_a_compaction_behind_it()
+    public void Waiting_watch_is_not_affected_by_compaction_of_earlier_revisions()
     {
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("a", from: 1));
         for (int i = 1; i <= 5; i++)
@@ -147,7 +147,7 @@ public sealed class WatchTests
         _peer.CatchUp();
         Assert.True(_peer.Waits(ticket));
 
-        // Compacted by the entry after it, which is applied in the same turn.
+        // // The next entry compacts this revision and is applied in the same turn.
         _peer.Put("a", "told");
         _peer.Commit(new Command { CompactConfig = new CompactConfig { Revision = 6 } });
         _peer.CatchUp();
@@ -158,9 +158,9 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Who_waits_is_told_what_was_compacted_as_soon_as_it_was_made()
+    public void Waiting_watch_receives_events_that_are_compacted_immediately()
     {
-        // More than the history keeps, once as many revisions of one turn and once as a single one.
+        // // Exceed the history limit, first with many revisions in one turn and then with a single revision.
         string large = new('v', 1024 * 1024);
         WatchTicket key = _peer.Submit(WatchedPeer.Key("a", from: 1));
         WatchTicket prefix = _peer.Submit(WatchedPeer.Prefix("large/", from: 1));
@@ -185,7 +185,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void After_a_snapshot_was_installed_watches_go_on_from_the_history_in_it()
+    public void Watches_continue_from_the_history_in_an_installed_snapshot()
     {
         WatchTicket touched = _peer.Submit(WatchedPeer.Key("a", from: 1));
         WatchTicket untouched = _peer.Submit(WatchedPeer.Key("b", from: 1));
@@ -201,7 +201,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void After_a_snapshot_without_the_history_from_its_position_on_a_watch_is_told_that_it_was_compacted()
+    public void Watch_receives_Compacted_if_an_installed_snapshot_lacks_the_history_from_its_position()
     {
         _peer.Put("a");
         _peer.CatchUp();
@@ -215,7 +215,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_snapshot_compacted_below_what_a_watch_was_told_takes_nothing_from_it()
+    public void Watch_loses_no_events_if_an_installed_snapshot_is_compacted_below_its_position()
     {
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("b", from: 1));
         _peer.Put("a");
@@ -229,7 +229,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Where_nothing_happens_a_watch_is_told_how_far_all_was_looked_through()
+    public void Watch_without_matching_events_receives_a_progress_notification()
     {
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("a", from: 1));
         _peer.Put("b");
@@ -246,7 +246,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void What_is_forgotten_is_not_answered_and_takes_no_place()
+    public void Forgotten_watch_gets_no_response_and_does_not_count_toward_the_limit()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchesMax = 2 });
         WatchTicket parked = peer.Submit(WatchedPeer.Key("a", from: 1));
@@ -263,7 +263,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void One_watch_more_than_may_wait_is_refused()
+    public void Watch_beyond_the_limit_is_rejected()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchesMax = 2 });
         WatchTicket one = peer.Submit(WatchedPeer.Key("a", from: 1));
@@ -275,7 +275,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_page_ends_behind_the_revision_that_exceeds_its_bytes()
+    public void Page_ends_after_the_revision_that_exceeds_the_byte_limit()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = 200 });
         for (int i = 0; i < 4; i++)
@@ -289,7 +289,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_replica_that_stops_sends_its_watchers_elsewhere()
+    public void Stopping_replica_fails_its_watches_with_Stopping()
     {
         WatchTicket parked = _peer.Submit(WatchedPeer.Key("a", from: 1));
         _peer.Turn(machine => machine.Halt(ServiceState.Stopped, "the test stops it"));
@@ -300,7 +300,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_replica_that_is_taken_out_or_suspended_sends_its_watchers_elsewhere()
+    public void Quarantined_or_suspended_replica_fails_its_watches()
     {
         var suspended = new WatchedPeer();
         WatchTicket waiting = suspended.Submit(WatchedPeer.Key("a", from: 1));
@@ -313,7 +313,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_replica_that_hears_of_no_leader_makes_no_progress_and_says_so()
+    public void Replica_without_a_leader_returns_NotLeader_instead_of_progress()
     {
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("a", from: 1));
         for (int i = 0; !_peer.Machine.Raft.Leader.IsNone; i++)
@@ -328,7 +328,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_watcher_who_has_seen_more_than_the_replica_waits_for_it()
+    public void Watch_with_a_seen_index_ahead_of_the_replica_waits_for_the_replica()
     {
         _peer.Put("a", "1");
         Watch watch = WatchedPeer.Key("a", from: 1);
@@ -343,7 +343,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_watcher_who_has_seen_more_than_the_group_raises_the_alarm()
+    public void Watch_with_a_seen_index_ahead_of_the_group_is_reported_as_a_rollback()
     {
         Watch watch = WatchedPeer.Key("a", from: 1);
         watch.SeenIndex = _peer.Group.AppliedIndex + 1;
@@ -355,6 +355,6 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void What_is_no_watch_is_refused_by_the_replica_too() =>
+    public void Replica_also_rejects_an_invalid_watch() =>
         Assert.Equal(ErrorCode.InvalidName, _peer.PageOf(_peer.Submit(WatchedPeer.Key("", from: 1))).Error);
 }

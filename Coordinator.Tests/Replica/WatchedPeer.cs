@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// A follower whose watches are tested. The group goes on without it: what the group has committed reaches it when the
-/// test says so, as entries or as a snapshot.
+/// A follower for testing watches. The group commits entries without it, and the test decides when the follower
+/// receives them as entries or as a snapshot.
 /// </summary>
 internal sealed class WatchedPeer
 {
@@ -30,7 +30,7 @@ internal sealed class WatchedPeer
         HearLeader();
     }
 
-    /// <summary>The state of those who have everything.</summary>
+    /// <summary>The state of the up-to-date replicas.</summary>
     public CoordinationState Group { get; }
 
     public MachineUnderTest Peer => _peer;
@@ -39,7 +39,7 @@ internal sealed class WatchedPeer
 
     private Term Term => _peer.Machine.Raft.Term;
 
-    /// <summary>All pages so far, in the order in which they came out.</summary>
+    /// <summary>All pages so far, in the order in which they were produced.</summary>
     public List<(WatchTicket Ticket, WatchPage Page)> Pages { get; } = [];
 
     public static Watch Key(string key, long from) => new() { Config = new WatchConfig { Key = key, FromRevision = from } };
@@ -47,7 +47,7 @@ internal sealed class WatchedPeer
     public static Watch Prefix(string prefix, long from) =>
         new() { Config = new WatchConfig { Key = prefix, IsPrefix = true, FromRevision = from } };
 
-    /// <summary>The group commits it; the peer has not heard of it yet.</summary>
+    /// <summary>Commits a command in the group without sending it to the follower.</summary>
     public ApplyResult Commit(Command command, long stampUs = 0)
     {
         _effects.Clear();
@@ -63,7 +63,7 @@ internal sealed class WatchedPeer
     public long CreateSession() =>
         Commit(new Command { CreateSession = new CreateSession { TtlUs = 10_000_000 } }).Result.SessionId;
 
-    /// <summary>It receives and applies, in one turn, all that was committed since the last time.</summary>
+    /// <summary>Makes the follower receive and apply all newly committed entries in one turn.</summary>
     public void CatchUp()
     {
         Turn(machine => machine.Receive(_peer.From(new Message
@@ -80,7 +80,7 @@ internal sealed class WatchedPeer
         WriteAll();
     }
 
-    /// <summary>As <see cref="CatchUp"/>, by a snapshot of the group's state.</summary>
+    /// <summary>Catches the follower up like <see cref="CatchUp"/>, but with a snapshot of the group's state.</summary>
     public void Install()
     {
         ReceiveSnapshot();
@@ -88,7 +88,7 @@ internal sealed class WatchedPeer
         Assert.Equal(Group.AppliedIndex, Machine.State.AppliedIndex);
     }
 
-    /// <summary>Nothing of it is stored yet.</summary>
+    /// <summary>Delivers a snapshot without letting the follower store it yet.</summary>
     public void ReceiveSnapshot()
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -110,12 +110,12 @@ internal sealed class WatchedPeer
         return ticket;
     }
 
-    /// <summary>The page of one that has been answered.</summary>
+    /// <summary>Returns the page of a watch that has received its response.</summary>
     public WatchPage PageOf(WatchTicket ticket) => Assert.Single(Pages, page => page.Ticket == ticket).Page;
 
     public bool Waits(WatchTicket ticket) => Pages.All(page => page.Ticket != ticket);
 
-    /// <summary>The leader confirms the read round under way at what the group has.</summary>
+    /// <summary>Makes the leader confirm the pending read round at the group's applied index.</summary>
     public void ConfirmRound()
     {
         Message asked = _peer.Sent.Last(sent => sent.Message.Type == MessageType.ReadIndex).Message;

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A group that lives in memory: enough of one to see what the interfaces ask and how they show the answers. An
-/// acquire of a lock that is held waits until it is abandoned, or is refused when it is a try.
+/// A minimal in-memory group for testing the requests and responses of the client interfaces. An acquire of a held lock
+/// waits until it is abandoned, or fails immediately if it has no wait time.
 /// </summary>
 internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 {
@@ -20,70 +20,72 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
     private long _index = 100;
     private long _revision;
 
-    /// <summary>Every command that got through to the group.</summary>
+    /// <summary>All commands that reached the group.</summary>
     public ConcurrentQueue<Command> Proposed { get; } = new();
 
     public ConcurrentQueue<Query> Asked { get; } = new();
 
-    /// <summary>The groups of which a snapshot was asked for.</summary>
+    /// <summary>The group numbers of all snapshot requests.</summary>
     public ConcurrentQueue<int> Saved { get; } = new();
 
-    /// <summary>What such a snapshot is.</summary>
+    /// <summary>Creates the result of a snapshot request.</summary>
     public Func<SavedGroup>? Saving { get; set; }
 
     public ConcurrentQueue<ClusterRequest> Administered { get; } = new();
 
-    /// <summary>Keep-alives that got through.</summary>
+    /// <summary>The number of keep-alives that reached the group.</summary>
     public int KeptAlive { get; private set; }
 
-    /// <summary>All that got through, of whatever kind.</summary>
+    /// <summary>The total number of requests of any kind that reached the group.</summary>
     public int Reached => Proposed.Count + Asked.Count + Administered.Count + Saved.Count + KeptAlive;
 
-    /// <summary>Answers in place of the memory.</summary>
+    /// <summary>Overrides the in-memory handling of commands.</summary>
     public Func<Command, CancellationToken, Task<CommandAnswer>>? Executing { get; set; }
 
     public Func<Query, Task<QueryAnswer>>? Querying { get; set; }
 
-    /// <summary>The pages of a watch.</summary>
+    /// <summary>Provides the pages of a watch.</summary>
     public Func<Watch, CancellationToken, IAsyncEnumerable<WatchPage>>? Watching { get; set; }
 
     public ConcurrentQueue<Watch> Watched { get; } = new();
 
     public bool Ready { get; set; } = true;
 
-    /// <summary>False: the replica here lags behind the others.</summary>
+    /// <summary>Whether the local replica is up to date.</summary>
     public bool IsCurrent { get; set; } = true;
 
     public override bool IsCurrentHere => IsCurrent;
 
     public override bool HasReplica => true;
 
-    /// <summary>The silos that the status lists; the first peer is on the first of them.</summary>
+    /// <summary>The silos that the status lists. The first peer is on the first silo.</summary>
     public IReadOnlyList<SiloStatus> Silos { get; set; } = [];
 
-    /// <summary>Faults that the status says are tolerated; null: it doesn't know.</summary>
+    /// <summary>
+    /// The number of tolerated failures that the status reports, or <see langword="null"/> if it is unknown.
+    /// </summary>
     public int? Survives { get; set; }
 
-    /// <summary>What the status says of a restored group.</summary>
+    /// <summary>The end of the grace period that the status reports.</summary>
     public DateTimeOffset? HeldBackUntil { get; set; }
 
     /// <summary>Released once for each acquire that was abandoned while it waited.</summary>
     public SemaphoreSlim Abandoned { get; } = new(0);
 
-    /// <summary>Released once for each acquire that has begun to wait.</summary>
+    /// <summary>Released once for each acquire that has started to wait.</summary>
     public SemaphoreSlim Waiting { get; } = new(0);
 
     public int Watchers => _watchers.Count;
 
     public override bool IsReady => Ready;
 
-    /// <summary>Whoever asks may do everything.</summary>
+    /// <summary>Authorizes every caller.</summary>
     public override Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned) =>
         Task.FromResult<QueryAnswer?>(null);
 
     public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
-        // What is asked for is looked at here, not who asks.
+        // These tests compare only the request and not the caller's identity.
         command.Identity = null;
         Proposed.Enqueue(command);
         if (Executing is not null)

@@ -16,7 +16,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>The interfaces on a real server at a free port, before a group in memory or another one.</summary>
+/// <summary>
+/// Hosts the client interfaces on a real web server at a free port, backed by an in-memory or real group.
+/// </summary>
 internal sealed class HttpTestSilo : IAsyncDisposable
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -29,7 +31,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         _app = app;
         _gateways = gateways;
         Address = new Uri(app.Urls.Single());
-        // A stream that is abandoned is cut off at once; by default its connection is read for two more seconds.
+        // Close an abandoned stream immediately. By default, its connection is drained for two more seconds.
         Client = new HttpClient(new SocketsHttpHandler { ResponseDrainTimeout = TimeSpan.Zero })
         {
             BaseAddress = Address,
@@ -37,7 +39,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         };
     }
 
-    /// <summary>The first, when it is one in memory.</summary>
+    /// <summary>The first group, which must be an in-memory group.</summary>
     public HttpMemoryGateway Group => GroupAt(0);
 
     public HttpMemoryGateway GroupAt(int number) => (HttpMemoryGateway)_gateways[number];
@@ -70,7 +72,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         return new HttpTestSilo(app, groups);
     }
 
-    /// <summary>A router without a server, for its table.</summary>
+    /// <summary>Creates a router without a server, for inspecting its route table.</summary>
     public static HttpRouter CreateRouter()
     {
         CheckedGateway gateway = new([new HttpMemoryGateway()], new(), NullLogger.Instance);
@@ -88,7 +90,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         await _app.DisposeAsync();
     }
 
-    /// <summary>Sends a request that HttpClient may tidy up only in its body.</summary>
+    /// <summary>Sends a request through <c>HttpClient</c>, which can normalize the request.</summary>
     public async Task<HttpAnswer> SendAsync(
         string method, string path, string? json = null, Action<HttpRequestMessage>? change = null)
     {
@@ -103,7 +105,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         return new HttpAnswer(response.StatusCode, headers, body);
     }
 
-    /// <summary>Sends bytes as they are and reads all that comes back.</summary>
+    /// <summary>Sends a raw request and reads the entire response.</summary>
     public async Task<HttpAnswer> SendRawAsync(string request)
     {
         using TcpClient tcp = new();
@@ -115,7 +117,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         return HttpAnswer.Parse(await reader.ReadToEndAsync(patience.Token));
     }
 
-    /// <summary>Sends a GET, or another method, for a target exactly as it is given.</summary>
+    /// <summary>Sends a request with exactly the given target, without normalization.</summary>
     public Task<HttpAnswer> SendTargetAsync(string target, string method = "GET") => SendRawAsync(
         $"{method} {target} HTTP/1.1\r\nHost: 127.0.0.1:{Address.Port}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
@@ -145,7 +147,9 @@ internal sealed record HttpAnswer(HttpStatusCode Status, IReadOnlyDictionary<str
 
     public JsonElement Json => JsonElement.Parse(Body);
 
-    /// <summary>Of problem details; null when the answer is none.</summary>
+    /// <summary>
+    /// The error code of a problem details response, or <see langword="null"/> for any other response.
+    /// </summary>
     public string? Code => Headers.GetValueOrDefault("Content-Type") == "application/problem+json"
         ? Json.GetProperty("code").GetString()
         : null;
@@ -170,7 +174,10 @@ internal sealed record HttpAnswer(HttpStatusCode Status, IReadOnlyDictionary<str
         AssertOwnNames(this);
     }
 
-    /// <summary>HTTP's fields are written likeThis; the names of the native interface's mean nothing to its callers.</summary>
+    /// <summary>
+    /// Asserts that the error detail uses the camelCase field names of the HTTP API and not the snake_case names of the
+    /// wire protocol.
+    /// </summary>
     public static void AssertOwnNames(HttpAnswer refusal) =>
         Assert.DoesNotMatch("[a-z]_[a-z]", refusal.Json.GetProperty("detail").GetString()!);
 }

@@ -1,7 +1,9 @@
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Time that passes a hundred times as fast: what looks every few seconds looks at once.</summary>
-/// <param name="only">Just the waits of this length are shorter, and all other limits have their time; null: all is faster.</param>
+/// <summary>A clock that runs 100 times faster, so that periodic checks happen almost immediately.</summary>
+/// <param name="only">
+/// If set, only waits of exactly this duration are shortened. If <see langword="null"/>, all time runs faster.
+/// </param>
 internal sealed class HurriedTime(TimeSpan? only = null) : TimeProvider
 {
     private const int Haste = 100;

@@ -7,7 +7,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>A group that is a state and nothing else: what is asked for is applied or answered at once. No wait ever ends.</summary>
+/// <summary>
+/// A gateway to a group that consists only of a state machine. Commands and queries complete immediately, and waits
+/// never end.
+/// </summary>
 internal sealed class StateGateway(StateSettings? settings = null) : GroupGateway
 {
     private readonly Lock _lock = new();
@@ -15,7 +18,7 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
     public State.Group Log { get; } = new(CoordinationState.Create(
         settings ?? StateSettings.Default, Tests.State.Group.Membership() with { Group = 0 }, 1, new Coordinator.Raft.Term(1)));
 
-    /// <summary>The clock of its leader; 1: it notes no time of day.</summary>
+    /// <summary>The leader's wall clock. The value 1 means that no wall clock time is recorded.</summary>
     public long UnixMs { get; set; } = 1;
 
     public override bool IsReady => true;
@@ -96,7 +99,7 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
     {
         public void Dispose()
         {
-            // Nobody is told.
+            // There is nothing to unregister.
         }
     }
 }

@@ -5,29 +5,31 @@ using Coordinator.Simulation.Running;
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>
-/// What clients saw would have been enough: with every invariant off that looks inside, the check of their histories
-/// notices these bugs by itself.
+/// Tests that client observations alone are sufficient. With all internal invariants disabled, the history check still
+/// detects these bugs.
 /// </summary>
 public sealed class ClientHistoryTests
 {
-    /// <summary>Far more than they take today: any change to the code changes which seeds show a bug.</summary>
+    /// <summary>
+    /// Far more seeds than are currently needed, because any code change alters which seeds expose a bug.
+    /// </summary>
     private const long SeedsMax = 300;
 
     [Theory]
     [Trait("Category", "Long")]
     // Lost writes.
     [InlineData("answers when appended", 1UL)]
-    // Writes that happen twice.
+    // Writes that are applied twice.
     [InlineData("a repeat executed again", 1UL)]
     [InlineData("a repeat outside a session", 1UL)]
-    // Conditions that decide nothing.
+    // Conditions that are ignored.
     [InlineData("the first branch done for the second", 3UL)]
-    // Grants that nobody asked for any more, or that somebody still had.
+    // Grants that were no longer requested, or that another client still held.
     [InlineData("a cancelled wait that goes on", 3UL)]
     [InlineData("a token used again", 1UL)]
     [InlineData("a grant to an ended session", 21UL)]
     [InlineData("sessions that expire early", 5UL)]
-    public void Client_histories_alone_show_a_planted_bug(string name, ulong seed)
+    public void Client_histories_alone_detect_a_planted_bug(string name, ulong seed)
     {
         PlantedBug bug = PlantedBugs.Named(name) with
         {

@@ -13,7 +13,7 @@ public sealed class CommandLineTests
     [InlineData("--faults", "3,x")]
     [InlineData("--clients", "")]
     [InlineData("--until", "2.5")]
-    public void What_is_not_understood_is_said_with_the_usage(params string[] args)
+    public void Invalid_arguments_are_reported_together_with_the_usage(params string[] args)
     {
         using var output = new StringWriter();
         using var errors = new StringWriter();
@@ -23,7 +23,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public void A_run_of_seeds_prints_what_happened()
+    public void A_run_of_several_seeds_prints_a_summary()
     {
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--seeds", "2", "--from", "5"], output, TextWriter.Null));
@@ -61,7 +61,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public void A_history_file_that_is_not_there_is_not_understood()
+    public void A_missing_history_file_is_reported_as_a_usage_error()
     {
         using var errors = new StringWriter();
         Assert.Equal(2, CommandLine.Run(["--check", "no such file"], TextWriter.Null, errors));
@@ -69,7 +69,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public void A_bug_that_nobody_knows_is_not_planted()
+    public void An_unknown_bug_name_is_rejected()
     {
         using var errors = new StringWriter();
         Assert.Equal(2, CommandLine.Run(["--seed", "1", "--only", "no such bug"], TextWriter.Null, errors));
@@ -77,7 +77,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public void A_run_of_parts_has_those_alone()
+    public void A_run_restricted_to_some_faults_and_clients_contains_only_those()
     {
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--seed", "1", "--faults", "2", "--clients", "1", "--calm", "--trace"], output, TextWriter.Null));
@@ -98,7 +98,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public void A_trace_shows_a_line_an_event()
+    public void A_trace_prints_one_line_per_event()
     {
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--seed", "5", "--trace"], output, TextWriter.Null));

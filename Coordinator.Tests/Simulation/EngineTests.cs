@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Simulation;
 public sealed class EngineTests
 {
     [Fact]
-    public void What_is_due_at_the_same_time_happens_in_the_order_in_which_it_was_asked_for()
+    public void Events_that_are_due_at_the_same_time_run_in_scheduling_order()
     {
         var events = new EventQueue();
         var order = new List<int>();
@@ -20,7 +20,7 @@ public sealed class EngineTests
     }
 
     [Fact]
-    public void Time_never_goes_back()
+    public void Time_never_moves_backward()
     {
         var events = new EventQueue();
         long seen = -1;
@@ -30,16 +30,16 @@ public sealed class EngineTests
     }
 
     [Fact]
-    public void The_generator_gives_the_published_sequence_of_its_algorithm()
+    public void The_generator_produces_the_published_sequence_of_its_algorithm()
     {
-        // xoshiro256** from the state that splitmix64 makes of seed 0.
+        // xoshiro256** with the state that splitmix64 derives from seed 0.
         var random = new Prng(0);
         Assert.Equal(0x99EC5F36CB75F2B4UL, random.Next());
         Assert.Equal(0xBF6E1F784956452AUL, random.Next());
     }
 
     [Fact]
-    public void A_clock_goes_at_its_rate_stands_still_while_suspended_and_jumps()
+    public void A_clock_runs_at_its_rate_stops_while_suspended_and_can_jump()
     {
         var events = new EventQueue();
         var clock = new NodeClock(events, rate: 1.5, offsetUs: 1_000);
@@ -59,7 +59,7 @@ public sealed class EngineTests
     }
 
     [Fact]
-    public void A_trace_that_is_off_builds_no_line()
+    public void A_disabled_trace_does_not_format_its_lines()
     {
         var events = new EventQueue();
         var trace = new Trace(events, output: null, hashed: false);

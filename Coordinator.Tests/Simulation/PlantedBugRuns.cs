@@ -1,6 +1,9 @@
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>In the long form these compute for minutes, one after the other. As a collection they begin first, beside the tests that mostly wait.</summary>
+/// <summary>
+/// In the long test run, these tests compute for minutes in sequence. As a collection they start first, in parallel
+/// with the tests that mostly wait.
+/// </summary>
 [CollectionDefinition(Name)]
 public sealed class PlantedBugRuns
 {

@@ -3,19 +3,23 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>The net catches fish: every planted bug is noticed by an invariant that its page names.</summary>
+/// <summary>Tests that every planted bug is detected by one of the invariants that its page lists.</summary>
 [Collection(PlantedBugRuns.Name)]
 public sealed class PlantedBugTests(ITestOutputHelper output)
 {
-    /// <summary>Where the seed on its page is silent, as the code has changed. Nearly every bug shows in one of so many.</summary>
+    /// <summary>
+    /// The number of seeds to search if a code change has made the seed on the bug's page ineffective. Nearly every bug
+    /// appears within this many seeds.
+    /// </summary>
     private const long SeedsMax = 50;
 
-    /// <summary>One of the source, and one of the simulated storage.</summary>
+    /// <summary>One bug in the source code and one in the simulated storage.</summary>
     private static readonly string[] Everyday = ["a vote for a shorter log", "acknowledged before the write"];
 
     /// <summary>
-    /// They show in one of hundreds or thousands of seeds, most of them as a database rarely goes back in time where only one witness is
-    /// left. The command that plants all bugs searches for them; StorageComparisonTests has the rules of such databases one by one.
+    /// Bugs that appear in only one of hundreds or thousands of seeds, mostly because a database is rarely rolled back
+    /// while only one durability marker remains. The command that plants all bugs searches for them, and
+    /// StorageComparisonTests covers each rollback rule individually.
     /// </summary>
     private static readonly string[] Rare =
     [
@@ -29,15 +33,15 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Few))]
-    public void A_planted_bug_is_noticed_by_the_invariant_that_its_page_names(string name) => AssertNoticed(name);
+    public void A_planted_bug_is_detected_by_an_invariant_that_its_page_lists(string name) => AssertNoticed(name);
 
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(Others))]
-    public void So_is_every_other(string name) => AssertNoticed(name);
+    public void Every_other_planted_bug_is_detected_by_an_invariant_that_its_page_lists(string name) => AssertNoticed(name);
 
     [Fact]
-    public void The_source_has_the_lines_of_each_planted_bug()
+    public void The_source_contains_the_lines_that_each_planted_bug_changes()
     {
         var problems = new List<string>();
         foreach (PlantedBug bug in PlantedBugs.All)

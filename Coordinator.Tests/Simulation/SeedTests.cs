@@ -7,7 +7,7 @@ using Xunit.Sdk;
 
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>The short form of the simulator's runs. The long one is a command of its own.</summary>
+/// <summary>Short simulator runs. Long runs use the simulator's own command line.</summary>
 public sealed class SeedTests
 {
     private const ulong First = 1;
@@ -16,7 +16,7 @@ public sealed class SeedTests
     private const ulong EverydayReleasesCount = 4;
     private const ulong ReleasesCount = 30;
 
-    /// <summary>These need longer runs than an everyday one.</summary>
+    /// <summary>These events need longer runs than the regular test suite performs.</summary>
     private static readonly Happening[] Rare =
     [
         Happening.StateAheadOfStoredLog, Happening.LateWriteLanded, Happening.ChunkWriteFailed, Happening.WriteBusy,
@@ -27,30 +27,30 @@ public sealed class SeedTests
 
     private static readonly FaultKind[] RareFaults = [FaultKind.DatabaseEmptied, FaultKind.DatabaseRolledBack, FaultKind.RowAltered];
 
-    /// <summary>Without these a few seeds would have shown nothing of releases.</summary>
+    /// <summary>Events that must occur for a few seeds to count as a test of rollouts.</summary>
     private static readonly Happening[] OfEachRelease =
         [Happening.ReleasedToAll, Happening.ReleasePutOut, Happening.ReleasePublished, Happening.ReleaseDropped, Happening.InstanceHadRelease];
 
     [Fact]
-    public void Whole_clusters_keep_every_invariant_under_faults_and_serve_again_afterwards() => RunAll(First, EverydayCount);
+    public void Simulated_clusters_keep_all_invariants_under_faults_and_recover_afterward() => RunAll(First, EverydayCount);
 
     [Fact]
     [Trait("Category", "Long")]
-    public void So_they_do_in_more_seeds_in_which_every_fault_strikes()
+    public void Simulated_clusters_keep_all_invariants_over_more_seeds_that_cover_every_common_fault()
     {
         Happenings total = RunAll(First, Count);
         Assert.Empty(total.Missing().Except(Rare));
         Assert.Empty(total.MissingFaults().Except(RareFaults));
     }
 
-    /// <summary>Others each day, so that code which nobody changes goes on being explored.</summary>
+    /// <summary>Uses different seeds each day, so that unchanged code continues to be explored.</summary>
     [Fact]
     [Trait("Category", "Long")]
-    public void So_they_do_with_the_seeds_of_the_day() =>
+    public void Simulated_clusters_keep_all_invariants_with_daily_seeds() =>
         Assert.All(TestSeeds.OfToday(first: 0, count: 20), seed => Run((ulong)seed));
 
     [Fact]
-    public void Each_instance_has_at_any_time_one_version_that_was_released_to_it_whole()
+    public void Each_instance_always_has_one_complete_settings_version_that_was_rolled_out_to_it()
     {
         Happenings total = RunAll(ReleaseWorkload.FirstSeed, EverydayReleasesCount);
         Assert.DoesNotContain(0, OfEachRelease.Select(happening => total[happening]));
@@ -58,7 +58,7 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void So_it_has_in_more_seeds_and_in_those_of_the_day()
+    public void Rollout_invariants_hold_over_more_seeds_and_daily_seeds()
     {
         Assert.Empty(RunAll(ReleaseWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
         Assert.All(TestSeeds.OfToday(first: 0, count: 10), seed => Run(ReleaseWorkload.FirstSeed + (ulong)seed));
@@ -91,7 +91,7 @@ public sealed class SeedTests
     [InlineData(42UL)]
     [InlineData(754UL)]
     [InlineData(ReleaseWorkload.FirstSeed)]
-    public void The_same_seed_gives_the_same_trace(ulong seed)
+    public void Same_seed_produces_the_same_trace(ulong seed)
     {
         using var first = new StringWriter();
         using var second = new StringWriter();
@@ -101,12 +101,14 @@ public sealed class SeedTests
         Assert.Equal(first.ToString(), second.ToString());
     }
 
-    /// <summary>Its last voter but one went on pausing for ten seconds after all was healed.</summary>
+    /// <summary>
+    /// In this seed, a voter is paused for ten seconds past the point at which all faults are healed.
+    /// </summary>
     [Fact]
-    public void A_pause_ends_when_all_is_healed() => SimulationRun.Run(208, PlantedBug.None);
+    public void Pause_ends_when_all_faults_are_healed() => SimulationRun.Run(208, PlantedBug.None);
 
     [Fact]
-    public void Another_seed_gives_another_trace()
+    public void Different_seeds_produce_different_traces()
     {
         RunResult first = SimulationRun.Run(2, PlantedBug.None, hashesTrace: true);
         RunResult second = SimulationRun.Run(3, PlantedBug.None, hashesTrace: true);

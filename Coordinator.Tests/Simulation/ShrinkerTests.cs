@@ -12,12 +12,12 @@ public sealed class ShrinkerTests
     private const long RunsMax = 80;
 
     [Fact]
-    public void A_failing_seed_shrinks_to_less_that_violates_the_same_invariant_and_replays_it() =>
+    public void Failing_seed_shrinks_to_a_smaller_replayable_run_that_violates_the_same_invariant() =>
         Shrinks("a vote forgotten by a restart");
 
     [Fact]
     [Trait("Category", "Long")]
-    public void So_does_one_that_needs_more_runs() => Shrinks("re-activation that only looks");
+    public void Failing_seed_that_needs_more_runs_also_shrinks_and_replays() => Shrinks("re-activation that only looks");
 
     private static void Shrinks(string name)
     {
@@ -26,7 +26,7 @@ public sealed class ShrinkerTests
 
         ShrunkRun shrunk = Assert.IsType<ShrunkRun>(new Shrinker(seed, bug, RunsMax).Shrink());
 
-        Assert.True(shrunk.Faults.Count < shrunk.Plan.Count, $"{shrunk.Faults.Count} of {shrunk.Plan.Count} faults are left");
+        Assert.True(shrunk.Faults.Count < shrunk.Plan.Count, $"{shrunk.Faults.Count} of {shrunk.Plan.Count} faults remain after shrinking");
         Assert.True(shrunk.SafetyUs < shrunk.Scenario.SafetyUs);
         Assert.InRange(shrunk.Runs, 2, RunsMax);
         Assert.Equal(shrunk.Whole.Invariant, shrunk.Violation.Invariant);
@@ -36,10 +36,10 @@ public sealed class ShrinkerTests
     }
 
     [Fact]
-    public void What_needs_no_fault_shrinks_to_a_run_without_any()
+    public void Bug_that_needs_no_fault_shrinks_to_a_run_without_faults()
     {
         PlantedBug bug = PlantedBugs.Named("acknowledged before the write");
-        // Any seed shows this bug; one may need its disturbed network or a fault to show it in time, not all do.
+        // Every seed exposes this bug, but some need network disturbance or a fault to expose it in time.
         ShrunkRun[] shrunk = [.. Enumerable.Range(1, 6).Select(seed => new Shrinker((ulong)seed, bug, RunsMax).Shrink()).OfType<ShrunkRun>()];
         ShrunkRun least = Assert.Single(shrunk.Where(run => run.Faults.Count == 0 && run.Smallest.IsCalm).Take(1));
         Assert.True(least.Clients < least.Scenario.Clients || least.Scenario.Clients == 2);
@@ -47,7 +47,7 @@ public sealed class ShrinkerTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void The_command_that_is_printed_replays_the_violation()
+    public void Printed_command_replays_the_violation()
     {
         PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a token used again"));
         ulong seed = program.Hunt(SeedsMax).Seed!.Value;
@@ -63,7 +63,7 @@ public sealed class ShrinkerTests
     }
 
     [Fact]
-    public void Of_a_well_seed_it_says_that_there_is_nothing_to_shrink()
+    public void Shrinking_a_passing_seed_reports_that_there_is_nothing_to_shrink()
     {
         Assert.Null(new Shrinker(2, PlantedBug.None, RunsMax).Shrink());
         using var output = new StringWriter();
@@ -72,7 +72,7 @@ public sealed class ShrinkerTests
     }
 
     [Fact]
-    public void A_fault_that_is_left_out_changes_nothing_before_its_time()
+    public void Removing_a_fault_does_not_change_the_trace_before_its_time()
     {
         const ulong Seed = 1;
         (Scenario _, IReadOnlyList<PlannedFault> plan) = SimulationRun.Plan(Seed);

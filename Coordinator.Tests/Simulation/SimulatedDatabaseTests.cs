@@ -6,7 +6,7 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>The storage model keeps to the rules of the fenced write (rules 1 to 5 and 8).</summary>
+/// <summary>Verifies that the storage model follows the rules of the fenced write (rules 1 to 5 and 8).</summary>
 public sealed class SimulatedDatabaseTests
 {
     private static readonly PeerKey Key = new(0, new PeerId(1));
@@ -33,7 +33,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_write_of_the_present_activation_lands()
+    public void Write_of_the_current_activation_commits()
     {
         Activate();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11, 12)));
@@ -43,7 +43,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_write_of_an_older_activation_is_fenced()
+    public void Write_of_an_older_activation_is_fenced()
     {
         Activate();
         Activate();
@@ -52,7 +52,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_write_lands_once()
+    public void Repeated_write_is_fenced()
     {
         Activate();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11)));
@@ -60,7 +60,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_late_write_is_fenced_off_by_the_re_activation_that_came_first()
+    public void Late_write_either_commits_before_the_reactivation_or_is_fenced_by_it()
     {
         Activate();
         _database.Faults = new StorageFaults { UnknownLateChance = 1 };
@@ -77,7 +77,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_write_skips_a_row_that_somebody_else_has_locked()
+    public void Write_skips_a_row_that_another_session_has_locked()
     {
         Activate();
         _database.LockRow(Key, 1_000_000);
@@ -85,7 +85,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void An_activation_waits_for_the_row_and_so_comes_after_the_write_that_has_it()
+    public void Activation_waits_for_the_row_lock_and_sees_the_write_that_held_it()
     {
         Activate();
         WriteOutcome? outcome = null;
@@ -99,7 +99,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_try_whose_answer_was_lost_is_known_by_its_mark_and_a_take_over_is_not()
+    public void Reactivation_recognizes_its_own_lost_attempt_by_its_mark_but_not_a_takeover()
     {
         Activate();
         long mark = _database.NewMark();
@@ -110,7 +110,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_restored_backup_is_noticed_by_who_remembers_and_a_missing_row_by_everyone()
+    public void Reactivation_detects_a_restored_backup_by_its_acknowledged_writes_and_detects_a_missing_row()
     {
         Activate();
         _database.TakeBackup();
@@ -123,7 +123,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void A_second_vote_in_a_term_and_a_cut_below_the_commit_index_are_refused()
+    public void Second_vote_in_a_term_and_truncation_below_the_commit_index_violate_invariants()
     {
         Activate();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11) with { HardState = new HardState(new Term(2), new PeerId(2), 11) }));
@@ -134,7 +134,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void An_outage_rolls_back_what_has_not_committed()
+    public void Outage_rolls_back_uncommitted_writes()
     {
         Activate();
         WriteOutcome? outcome = null;

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Random policies and requests, on few enough names to meet.</summary>
+/// <summary>Generates random policies and requests over few enough names that they overlap.</summary>
 internal sealed class AccessCaseSource(Random random)
 {
     private static readonly string[] Prefixes = ["", "a", "a/", "a/b", "b/", "~releases/a/", "~releases/"];

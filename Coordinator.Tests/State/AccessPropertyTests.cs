@@ -5,8 +5,8 @@ using Xunit.Sdk;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Random policies, callers and requests against docs/access.md: nobody gets more than it says, nobody is refused what it gives, and
-/// whoever is refused is told the same by a group that has the thing and by one that has not.
+/// Checks random policies, callers and requests against docs/access.md. Each caller gets exactly the documented access,
+/// and a rejection is the same whether or not the resource exists.
 /// </summary>
 public sealed class AccessPropertyTests
 {
@@ -18,12 +18,12 @@ public sealed class AccessPropertyTests
     private readonly HashSet<Enum> _allowed = [];
 
     [Fact]
-    public void Everybody_gets_what_the_page_says_and_nothing_else()
+    public void Every_caller_gets_exactly_the_documented_access()
     {
         RunAll();
         if (!TestSeeds.AreAll)
             return;
-        // What is new in the contracts has to be drawn, and has to have its line in the model.
+        // Every operation in the contracts must be generated and must have a rule in the model.
         Enum[] all =
         [
             .. Enum.GetValues<Command.OperationOneofCase>().Except(OfTheGroup).Cast<Enum>(),
@@ -84,7 +84,7 @@ public sealed class AccessPropertyTests
                     break;
             }
         }
-        // Nothing that was refused has left a trace.
+        // Rejected requests must not have changed the state.
         Assert.Equal(before, there.Group.SnapshotContents());
     }
 
@@ -126,6 +126,6 @@ public sealed class AccessPropertyTests
     private static void Require(ErrorCode expected, ErrorCode found, Identity who, object request, AccessPolicy policy)
     {
         if (found != expected)
-            throw new XunitException($"{found} instead of {expected}: {who} asks {request} under {policy}");
+            throw new XunitException($"Expected {expected} but got {found} for caller {who}, request {request} and policy {policy}");
     }
 }

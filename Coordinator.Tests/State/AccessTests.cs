@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Rights, as they are where an entry is applied or a question answered (rule 28).</summary>
+/// <summary>Tests access control where entries are applied and queries are served (rule 28).</summary>
 public sealed class AccessTests
 {
     private static readonly Identity Operator = new() { Name = "operator", Operator = true };
@@ -16,7 +16,7 @@ public sealed class AccessTests
     private readonly Group _group = new();
 
     [Fact]
-    public void Without_a_policy_everybody_may_do_everything()
+    public void Without_a_policy_all_callers_have_all_permissions()
     {
         Assert.Equal(ErrorCode.Ok, Put("a", null).Error);
         Assert.Equal(ErrorCode.Ok, Put("a", Nobody).Error);
@@ -24,7 +24,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Without_a_policy_only_the_operator_administers_a_group_of_silos_that_ask_who_calls()
+    public void Without_a_policy_only_the_operator_can_administer_if_silos_require_authentication()
     {
         Identity admitted = new() { Name = "shop", Admitted = true };
         Group made = new(StateSettings.Default with { OperatorsAdminister = true });
@@ -49,11 +49,11 @@ public sealed class AccessTests
             Assert.Equal(ErrorCode.PermissionDenied, AccessChecks.Check(group.State, new Watch { Audit = new WatchAudit(), Identity = admitted }));
             Assert.Equal(ErrorCode.Ok, Do(group, new Command { PutConfig = new PutConfig { Key = "a" } }, admitted));
             Assert.Equal(ErrorCode.Ok, Find(group, new Query { ListQuotas = new ListQuotas { Own = true } }, admitted));
-            // Of a silo that lets everybody in, and the operator's.
+            // Callers of a silo without authentication, and the operator, can administer.
             Assert.All((Identity[])[Nobody, Shop, Operator], who => Assert.Equal(ErrorCode.Ok, Do(group, changes[1], who)));
             Assert.All((Identity[])[Nobody, Shop, Operator], who => Assert.Equal(ErrorCode.Ok, Find(group, questions[0], who)));
         }
-        // One that was made by an earlier program goes on as it was.
+        // A group that an earlier version created keeps its previous behavior.
         Assert.Equal(ErrorCode.Ok, Do(_group, changes[1], admitted));
         Assert.Equal(ErrorCode.Ok, Find(_group, questions[0], admitted));
     }
@@ -61,7 +61,7 @@ public sealed class AccessTests
     [Theory]
     [InlineData(true, ErrorCode.InvalidRequest)]
     [InlineData(false, ErrorCode.Ok)]
-    public void Whoever_could_not_enable_the_policy_again_does_not_switch_it_off(bool operatorsAdminister, ErrorCode expected)
+    public void Caller_cannot_disable_the_policy_if_it_could_not_enable_it_again(bool operatorsAdminister, ErrorCode expected)
     {
         Identity admitted = new() { Name = "shop", Admitted = true };
         Group group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
@@ -86,7 +86,7 @@ public sealed class AccessTests
     [Theory]
     [InlineData(FeatureLevels.OperatorsToldApart, "operator (by name alone)")]
     [InlineData(FeatureLevels.OperatorsToldApart - 1, "operator")]
-    public void Who_is_only_called_operator_is_told_from_the_operator_in_the_audit_log(int level, string expected)
+    public void Audit_log_distinguishes_the_operator_from_a_caller_that_is_only_named_operator(int level, string expected)
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
         AccessPolicy policy = new()
@@ -105,7 +105,7 @@ public sealed class AccessTests
     [Theory]
     [InlineData(FeatureLevels.Releases, ErrorCode.Ok)]
     [InlineData(FeatureLevels.Releases - 1, ErrorCode.PermissionDenied)]
-    public void A_release_belongs_to_whoever_its_settings_belong_to(int level, ErrorCode expected)
+    public void Rollout_keys_have_the_permissions_of_their_settings(int level, ErrorCode expected)
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
         AccessPolicy policy = new()
@@ -127,7 +127,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void What_is_granted_for_a_prefix_is_granted_for_nothing_else()
+    public void Permission_for_a_prefix_does_not_apply_to_other_names()
     {
         SetPolicy(Grant("shop/", Permission.Read, Permission.Write));
 
@@ -136,13 +136,13 @@ public sealed class AccessTests
         Assert.Equal(ErrorCode.PermissionDenied, Put("shopping/a", Shop).Error);
         Assert.Equal(ErrorCode.PermissionDenied, Put("shop/a", Other).Error);
         Assert.Equal(ErrorCode.Unauthenticated, Put("shop/a", Nobody).Error);
-        // An earlier program's silo has asked nobody who he is.
+        // A silo of an earlier version sends no identity.
         Assert.Equal(ErrorCode.Unauthenticated, Put("shop/a", null).Error);
         Assert.Equal(ErrorCode.Ok, Put("anything", Operator).Error);
     }
 
     [Fact]
-    public void A_list_is_given_only_if_all_of_its_names_may_be_read()
+    public void Listing_requires_read_permission_for_the_whole_prefix()
     {
         SetPolicy(Grant("shop/", Permission.Read));
 
@@ -153,7 +153,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Whoever_may_not_see_a_key_is_told_the_same_whether_it_exists_or_not()
+    public void Denied_read_returns_the_same_response_whether_or_not_the_key_exists()
     {
         Put("secret", Operator);
         SetPolicy(Grant("shop/", Permission.Read));
@@ -166,7 +166,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_transaction_needs_the_right_to_all_that_it_compares_reads_and_writes()
+    public void Transaction_requires_permission_for_every_key_that_it_compares_reads_or_writes()
     {
         SetPolicy(Grant("shop/", Permission.Read, Permission.Write));
         ConfigOperation put = new() { Put = new PutConfig { Key = "shop/a" } };
@@ -181,7 +181,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_lock_is_taken_only_with_the_right_to_all_that_is_taken_with_it()
+    public void Multi_lock_acquire_requires_permission_for_every_name()
     {
         SetPolicy(Grant("shop/", Permission.Hold));
         long session = CreateSession(Shop);
@@ -191,7 +191,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_session_is_its_owners_alone()
+    public void Session_can_be_used_only_by_its_owner()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         long session = CreateSession(Shop);
@@ -206,7 +206,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_lease_is_its_owners_alone()
+    public void Lease_can_be_renewed_or_released_only_by_its_owner()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         long lease = Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * Group.Second } }, Shop).Token;
@@ -218,7 +218,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void What_a_new_policy_takes_away_ends_with_its_entry()
+    public void New_policy_revokes_disallowed_sessions_and_grants_in_the_same_entry()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         long shop = CreateSession(Shop), other = CreateSession(Other);
@@ -239,7 +239,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_policy_that_locks_its_author_out_is_refused()
+    public void Policy_that_locks_out_its_author_is_rejected()
     {
         var policy = new AccessPolicy { Enabled = true };
 
@@ -251,7 +251,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_policy_is_replaced_only_at_the_expected_version_and_by_a_later_one()
+    public void Policy_is_replaced_only_at_the_expected_version_and_by_a_later_version()
     {
         SetPolicy(Grant("a", Permission.Read));
         PutAccessPolicy stale = new() { Policy = new AccessPolicy { Version = 1 } };
@@ -266,7 +266,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_token_is_found_by_its_hash_until_it_is_ended()
+    public void Token_is_found_by_its_hash_until_it_is_revoked()
     {
         ByteString hash = ByteString.CopyFrom(new byte[32]);
         var create = new Command { CreateAccessToken = new CreateAccessToken { Hash = hash, Identity = "shop", Groups = { "services" } } };
@@ -282,14 +282,14 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_token_is_not_forgotten_for_the_wrong_clock_of_a_silo_that_makes_another()
+    public void Token_is_not_purged_when_a_silo_with_a_wrong_clock_creates_another_token()
     {
         const long day = 24L * 3600 * 1000;
         long today = Create(1, at: 1_000 * day, ends: 1_001 * day).Token;
         Create(2, at: 5_000 * day, ends: 0);
         Assert.Equal(today, Assert.Single(Ask(new Query { ListAccessTokens = new ListAccessTokens { Limit = 1 } }, Operator).AccessTokens).TokenId);
 
-        // Room is made of what has ended long ago, and of nothing else.
+        // Only tokens that expired long ago are purged to make room.
         for (int i = 3; i <= AccessTokenTable.TokensMax; i++)
             Assert.Equal(ErrorCode.Ok, Create(i, at: 1_000 * day, ends: 0).Error);
         Assert.Equal(ErrorCode.TooManyTokens, Create(0, at: 1_001 * day, ends: 0).Error);
@@ -316,7 +316,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Every_change_is_in_the_audit_log_with_its_versions_and_a_hash_over_the_one_before()
+    public void Audit_log_records_every_change_with_its_versions_and_a_chained_hash()
     {
         SetPolicy(Grant("shop/", Permission.Write));
         Put("shop/a", Shop);
@@ -335,7 +335,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_snapshot_has_policy_tokens_owners_and_the_audit_log()
+    public void Snapshot_contains_the_policy_tokens_owners_and_audit_log()
     {
         SetPolicy(Grant("", Permission.Hold, Permission.Write));
         long session = CreateSession(Shop);
@@ -353,7 +353,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_restored_group_keeps_its_policy_and_tokens()
+    public void Restored_group_keeps_its_policy_and_tokens()
     {
         SetPolicy(Grant("shop/", Permission.Write));
         Apply(new Command { CreateAccessToken = new CreateAccessToken { Hash = ByteString.CopyFrom(new byte[32]), Identity = "shop" } }, Operator);
@@ -365,7 +365,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_group_of_an_earlier_level_knows_no_policy()
+    public void Group_at_an_earlier_feature_level_rejects_a_policy()
     {
         var group = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
@@ -381,7 +381,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_repeat_of_what_was_done_is_told_so_though_the_right_to_it_is_gone()
+    public void Repeat_of_an_applied_request_returns_its_result_after_the_permission_was_revoked()
     {
         SetPolicy(Grant("", Permission.Hold, Permission.Write));
         long session = CreateSession(Shop);
@@ -394,7 +394,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_repeat_of_what_was_refused_is_refused_though_it_would_be_allowed_now()
+    public void Repeat_of_a_denied_request_is_denied_even_after_the_permission_was_granted()
     {
         SetPolicy(Grant("", Permission.Hold));
         long session = CreateSession(Shop);
@@ -406,7 +406,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Whoever_shows_other_groups_in_the_middle_of_a_session_keeps_what_they_allow()
+    public void Session_and_lease_keep_the_permissions_of_the_groups_that_the_caller_presented_last()
     {
         SetPolicy(Grant("", Permission.Hold));
         Identity early = new() { Name = "shop", Groups = { "services" } }, late = new() { Name = "shop", Groups = { "shops" } };
@@ -424,7 +424,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void An_operators_session_is_nobodys_who_is_only_called_so()
+    public void Operator_session_cannot_be_used_by_a_caller_that_is_only_named_operator()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["operator"]);
         long session = CreateSession(Operator);
@@ -434,7 +434,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void With_another_ones_nonce_nobody_gets_that_ones_session_or_lease()
+    public void Nonce_of_another_caller_does_not_return_that_callers_session_or_lease()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         ByteString nonce = ByteString.CopyFrom(new byte[16]);
@@ -447,9 +447,12 @@ public sealed class AccessTests
         Assert.Equal((session, lease), (Apply(Create(), Shop).SessionId, AcquireLease(Shop, nonce).Token));
     }
 
-    /// <summary>An earlier program's snapshot names no owner of a lease, so a replica that has applied its acquire may know none either.</summary>
+    /// <summary>
+    /// An earlier version's snapshot has no lease owners, so a replica that applied the acquire must not record an
+    /// owner either.
+    /// </summary>
     [Fact]
-    public void A_lease_from_before_the_group_knew_rights_is_nobodys_on_every_replica()
+    public void Lease_acquired_before_the_access_control_feature_level_has_no_owner_on_any_replica()
     {
         var group = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
@@ -463,9 +466,9 @@ public sealed class AccessTests
         Assert.Equal(copy.State.ContentsHash(), group.State.ContentsHash());
     }
 
-    /// <summary>To an earlier program the identity is an unknown field, whatever is wrong with it.</summary>
+    /// <summary>An earlier version ignores the identity as an unknown field, even if it is invalid.</summary>
     [Fact]
-    public void Before_the_group_knows_rights_no_identity_is_looked_at()
+    public void Identity_is_not_validated_below_the_access_control_feature_level()
     {
         var group = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
@@ -476,7 +479,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void A_name_that_is_made_up_to_look_like_another_one_with_its_groups_is_refused()
+    public void Identity_name_forged_to_look_like_a_name_with_groups_is_rejected()
     {
         SetPolicy(Grant("", Permission.Read), identities: ["shop"]);
         var forged = new Identity { Name = "other\nservices" };
@@ -486,7 +489,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void The_audit_log_has_the_end_of_a_policy_and_the_keys_that_ended_with_a_session()
+    public void Audit_log_records_disabling_the_policy_and_keys_deleted_with_their_session()
     {
         SetPolicy(Grant("", Permission.Write));
         long session = CreateSession(Shop);

@@ -5,8 +5,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A group with a policy, in which an operator has something of every kind under every name; or one in which nobody has anything.
-/// Invariant: both are equally long, and each user has the same session in both, if it may have one.
+/// A group with a policy, in which the operator either has a resource of every kind under every name or has none. Both
+/// variants have the same log length, and each user that is allowed a session has the same session id in both.
 /// </summary>
 internal sealed class AccessThings
 {
@@ -18,7 +18,7 @@ internal sealed class AccessThings
     public static readonly ByteString TokenHash = ByteString.CopyFrom(new byte[32]);
     public static readonly Identity Operator = new() { Name = "operator", Operator = true };
 
-    /// <summary>The last one has not said who it is.</summary>
+    /// <summary>The test callers. The last is anonymous.</summary>
     public static readonly Identity[] Users =
         [new() { Name = "user-0", Groups = { GroupName, "others" } }, new() { Name = "user-1" }, new() { Name = "operator" }, new()];
 
@@ -48,13 +48,13 @@ internal sealed class AccessThings
 
     public Group Group { get; } = new();
 
-    /// <summary>An operator's, who waits in it.</summary>
+    /// <summary>An operator session that has a waiting request.</summary>
     public long OthersSession { get; }
 
-    /// <summary>0: it may have none.</summary>
+    /// <summary>Returns the caller's session, or 0 if it is not allowed to have one.</summary>
     public long SessionOf(Identity who) => who.Operator ? 0 : _sessions[who.Name];
 
-    /// <summary>An operator's.</summary>
+    /// <summary>Returns the id of the operator's lease on the name.</summary>
     public long LeaseOf(string name) => _leases[name];
 
     public Identity OwnerOf(long session) => Array.Find(Users, user => _sessions[user.Name] == session) ?? Operator;

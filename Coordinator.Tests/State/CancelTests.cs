@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Rule 16: a caller hears "not acquired" only when nothing can be granted to it any more.</summary>
+/// <summary>Tests rule 16: a caller receives "not acquired" only when its request can no longer be granted.</summary>
 public sealed class CancelTests
 {
     private readonly Group _group = new();
@@ -21,7 +21,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_ends_the_wait_and_a_repeat_of_the_acquire_hears_of_it()
+    public void Cancel_ends_the_wait_and_a_repeated_acquire_returns_canceled()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
@@ -37,7 +37,7 @@ public sealed class CancelTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_repeated_cancel_gets_the_same_answer(bool release)
+    public void Repeated_cancel_returns_the_same_result(bool release)
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         _group.Cancel(_b, target: 1, release, request: 2);
@@ -48,7 +48,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_that_comes_after_the_grant_tells_the_token_and_leaves_the_holding()
+    public void Cancel_after_the_grant_returns_the_token_and_keeps_the_lock()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         _group.Release(_a, "x");
@@ -60,7 +60,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_that_comes_after_the_grant_gives_the_holding_back_if_it_says_so()
+    public void Cancel_after_the_grant_releases_the_lock_if_requested()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         _group.Acquire(_c, "x", Group.Unbounded, request: 1);
@@ -77,7 +77,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_does_not_touch_a_later_holding_of_the_same_lock()
+    public void Cancel_does_not_affect_a_later_grant_of_the_same_lock()
     {
         _group.Release(_a, "x");
         _group.Acquire(_a, "x", request: 2);
@@ -87,7 +87,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_that_overtakes_its_acquire_keeps_it_from_being_executed()
+    public void Cancel_that_overtakes_its_acquire_prevents_the_acquire()
     {
         _group.Release(_a, "x");
 
@@ -99,7 +99,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void An_overtaken_acquire_also_gets_no_place_in_a_queue()
+    public void Acquire_overtaken_by_its_cancel_is_not_queued()
     {
         Group.IsCancelled(_group.Cancel(_b, target: 1, release: true));
         Group.IsCancelled(_group.Acquire(_b, "x", Group.Unbounded, request: 1));
@@ -109,7 +109,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void The_id_of_an_acquire_cancelled_before_it_came_serves_no_other_operation()
+    public void Request_id_canceled_before_it_arrived_cannot_be_used_for_another_operation()
     {
         _group.Cancel(_b, target: 1);
 
@@ -118,7 +118,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_of_an_answered_acquire_finds_its_holding_as_long_as_it_lasts()
+    public void Cancel_of_an_acknowledged_acquire_finds_its_grant_while_it_is_held()
     {
         _group.Release(_a, "x");
         long token = _group.Acquire(_b, "x", request: 1).Result.Token;
@@ -130,7 +130,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_of_what_ended_otherwise_finds_nothing()
+    public void Cancel_of_an_acquire_that_already_failed_returns_NotWaiting()
     {
         Group.IsRefused(_group.Acquire(_b, "x", wait: 0, request: 1), ErrorCode.LockNotAcquired);
         ApplyResult cancel = _group.Cancel(_b, target: 1);
@@ -140,7 +140,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_of_another_kind_of_request_is_refused()
+    public void Cancel_of_a_request_that_is_not_an_acquire_is_rejected()
     {
         _group.Put("k", "v", _b, request: 1);
 
@@ -148,7 +148,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_reaches_only_the_waits_of_its_own_session()
+    public void Cancel_affects_only_the_waits_of_its_own_session()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 7);
         long wait = _group.LastIndex;
@@ -160,7 +160,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void An_acquire_without_a_request_id_is_cancelled_by_its_entry()
+    public void Acquire_without_a_request_id_is_canceled_by_its_entry_index()
     {
         _group.Acquire(_b, "x", Group.Unbounded);
         long wait = _group.LastIndex;
@@ -171,7 +171,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_by_entry_that_comes_after_the_grant_gives_it_back_if_it_says_so()
+    public void Cancel_by_entry_after_the_grant_releases_the_lock_if_requested()
     {
         _group.Acquire(_b, "x", Group.Unbounded);
         long wait = _group.LastIndex;
@@ -184,7 +184,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_stale_cancel_is_refused()
+    public void Stale_cancel_is_rejected()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 5);
         _group.Put("k", "v", _b, request: 6, answered: 3);
@@ -194,7 +194,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_wait_that_its_client_no_longer_asks_for_can_still_be_cancelled()
+    public void Wait_below_AnsweredBelow_can_still_be_canceled()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
@@ -205,7 +205,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void To_cancel_one_of_several_holds_leaves_those_of_the_others()
+    public void Canceling_one_reentrant_hold_keeps_the_other_holds()
     {
         long token = _group.State.Holdings.Find(HoldingKind.Lock, "x")!.LastToken;
         _group.Acquire(_a, Again, request: 2);
@@ -214,7 +214,7 @@ public sealed class CancelTests
 
         Assert.Equal(2, GivenBack(1, token).Holds);
         Group copy = _group.Copy();
-        // A repeat, also of the acquire, hears the same and takes nothing more.
+        // Repeating the cancel or the acquire returns the same result and releases nothing more.
         Assert.Equal(2, GivenBack(1, token).Holds);
         Group.IsCancelled(_group.Acquire(_a, "x", request: 1), token);
         Assert.Equal((_a, 2), (_group.HolderOf("x"), _group.Lock("x")!.Holders[0].Holds));
@@ -230,7 +230,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_cancel_by_entry_gives_back_its_own_hold_once()
+    public void Cancel_by_entry_releases_its_own_hold_only_once()
     {
         _group.Release(_a, "x");
         long token = _group.Acquire(_a, "x").Result.Token;
@@ -243,7 +243,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_hold_that_was_given_back_does_not_come_again_with_an_upgrade()
+    public void Released_hold_is_not_restored_by_an_upgrade()
     {
         _group.Acquire(_b, Group.Shared("y"), request: 1);
         _group.Acquire(_b, new AcquireLock { Name = "y", Shared = true, Reentrant = true }, request: 2);
@@ -256,7 +256,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Below_its_level_a_cancel_ends_all_holds_as_older_programs_do()
+    public void At_an_earlier_feature_level_a_cancel_releases_all_holds_as_older_versions_do()
     {
         Group group = new(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.Quotas));
@@ -269,13 +269,14 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_hold_is_released_by_its_own_name_and_leaves_what_the_others_need()
+    public void Releasing_a_hold_by_its_request_id_keeps_the_mode_that_the_other_holds_need()
     {
         long token = _group.Lock("x")!.Holders[0].Token;
         _group.Acquire(_a, new AcquireLock { Name = "x", Shared = true, Reentrant = true }, request: 2);
         _group.Acquire(_b, Group.Shared("x", Group.Unbounded), request: 1);
 
-        // The writer is done, so there may be other readers; his late cancel takes nothing from the reader.
+        // After the write hold is released, other readers are admitted. A late cancel of that hold does not affect the
+        // read hold.
         Release(_a, HoldingKind.Lock, acquire: 1);
         Assert.Equal(2, _group.Lock("x")!.Holders.Count);
         Group.IsRefused(_group.Cancel(_a, target: 1, release: true), ErrorCode.NotWaiting);
@@ -284,7 +285,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_lock_stays_exclusive_for_who_has_entered_it_so()
+    public void Lock_stays_exclusive_until_every_exclusive_hold_is_downgraded()
     {
         _group.Acquire(_a, Again, request: 2);
         _group.Acquire(_b, Group.Shared("x", Group.Unbounded), request: 1);
@@ -296,7 +297,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_lock_that_one_reader_has_upgraded_stays_exclusive_when_another_one_leaves()
+    public void Lock_upgraded_by_one_read_hold_stays_exclusive_when_another_hold_is_released()
     {
         var again = new AcquireLock { Name = "y", Shared = true, Reentrant = true };
         _group.Acquire(_a, Group.Shared("y"), request: 2);
@@ -311,7 +312,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void The_right_to_upgrade_ends_with_the_hold_that_has_it()
+    public void Right_to_upgrade_ends_with_the_upgradeable_hold()
     {
         _group.Acquire(_a, new AcquireLock { Name = "y", Shared = true, Upgrade = true, Upgradeable = true }, request: 2);
         _group.Acquire(_a, new AcquireLock { Name = "y", Shared = true, Reentrant = true }, request: 3);
@@ -323,7 +324,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void An_upgrade_ends_with_the_hold_that_it_names()
+    public void Waiting_upgrade_fails_when_the_hold_that_it_upgrades_is_released()
     {
         _group.Acquire(_b, Group.Shared("y"), request: 1);
         _group.Acquire(_a, Group.Shared("y"), request: 2);
@@ -339,7 +340,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void A_number_that_no_request_can_have_leaves_a_snapshot_that_can_be_read()
+    public void Negative_upgraded_request_id_does_not_make_the_snapshot_unreadable()
     {
         _group.Acquire(_a, new AcquireLock { Name = "y", UpgradedRequestId = -1 }, request: 2);
         _group.Acquire(_b, Group.Shared("z"), request: 2);
@@ -349,7 +350,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Of_permits_that_one_entry_has_granted_that_of_the_acquire_is_released()
+    public void Release_by_request_id_selects_the_right_permit_among_those_granted_by_one_entry()
     {
         _group.Acquire(_b, Group.Permits("s", 2, of: 2), request: 1);
         _group.Acquire(_a, Group.Permits("s", 1, of: 2, Group.Unbounded), request: 2);

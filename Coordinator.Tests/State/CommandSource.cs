@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Random commands of a few clients on a few names, close enough to each other to collide: repeats, reused and stale
-/// ids, cancels before and after their acquires, ended sessions, malformed names.
+/// Generates random commands from a few clients on a few names, so that they collide. They include repeats, reused and
+/// stale ids, cancels before and after their acquires, ended sessions and malformed names.
 /// </summary>
 internal sealed class CommandSource(Random random)
 {
@@ -41,7 +41,7 @@ internal sealed class CommandSource(Random random)
             < 34 => _holdings.OutsideSession(),
             _ => InSession(revision),
         };
-        // The clocks of several leaders, of which one is set now and then.
+        // Simulate the wall clocks of several leaders, which differ and are sometimes adjusted.
         command.UnixMs = random.Next(4) == 0 ? 0 : 1_000_000 + (logTime / 1000) + random.Next(-20_000, 20_000);
         _sent.Add(command);
         return command;
@@ -71,7 +71,7 @@ internal sealed class CommandSource(Random random)
                 command.RequestId = client.LastRequest += random.Next(1, 3);
                 break;
         }
-        // The table has to be pruned now and then, or it stays full.
+        // Prune the request table occasionally, or it would stay full.
         if (random.Next(3) == 0)
             command.AnsweredBelow = Math.Max(0, client.LastRequest - random.Next(6));
         Fill(command, client, revision);

@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Random commands of configuration on few keys and few values, so that conditions hold about as often as not.</summary>
+/// <summary>
+/// Generates random configuration commands on few keys and values, so that conditions succeed about half of the time.
+/// </summary>
 internal sealed class ConfigCommandSource(Random random)
 {
     private static readonly string[] Keys = ["a", "b", "b/c", "b/d", "b/c/e"];

@@ -3,7 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Reads configuration at every revision, and every event, as the model has them.</summary>
+/// <summary>Compares the configuration at every revision, and every event, with the model.</summary>
 internal static class ConfigReadings
 {
     public static void Check(Group group, NaiveConfig model, Random random)
@@ -56,7 +56,7 @@ internal static class ConfigReadings
                 return;
             }
             Assert.Equal(ErrorCode.Ok, page.Error);
-            Assert.True(page.NextRevision > next || next == model.Revision + 1, "a page has to get on");
+            Assert.True(page.NextRevision > next || next == model.Revision + 1, "Each page must advance the revision.");
             Assert.All(page.Revisions, events => Assert.InRange(events.Revision, next, page.NextRevision - 1));
             read.AddRange(page.Revisions);
             next = page.NextRevision;

@@ -10,7 +10,7 @@ public sealed class ConfigTests
     private readonly Group _group = new();
 
     [Fact]
-    public void Each_change_takes_the_next_revision_and_each_key_counts_its_versions()
+    public void Each_change_increments_the_revision_and_the_version_of_its_key()
     {
         Assert.Equal((1, 1), Put("a"));
         Assert.Equal((2, 1), Put("b"));
@@ -24,7 +24,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void A_delete_takes_a_revision_and_the_key_begins_anew()
+    public void Delete_creates_a_revision_and_a_recreated_key_starts_at_version_1()
     {
         Put("a");
         Put("a");
@@ -38,7 +38,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void A_delete_of_a_missing_key_takes_no_revision()
+    public void Delete_of_a_missing_key_creates_no_revision()
     {
         Put("a");
 
@@ -47,7 +47,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void All_changes_of_a_key_keep_its_name_once()
+    public void History_entries_of_a_key_share_one_name_string()
     {
         foreach (int _ in Enumerable.Range(0, 3))
             _group.Apply(new Command { PutConfig = new PutConfig { Key = new string('a', 10) } });
@@ -58,16 +58,16 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void A_value_is_kept_without_a_copy()
+    public void Value_is_stored_without_being_copied()
     {
         var value = ByteString.CopyFromUtf8("value");
         _group.Apply(new Command { PutConfig = new PutConfig { Key = "a", Value = value } });
 
-        Assert.True(value.Span == Get("a")!.Value.Span, "It has other bytes.");
+        Assert.True(value.Span == Get("a")!.Value.Span, "The value was copied.");
     }
 
     [Fact]
-    public void A_rebuilt_group_goes_on_from_its_base_revision()
+    public void Rebuilt_group_continues_from_its_base_revision()
     {
         var rebuilt = new Group(
             CoordinationState.Create(StateSettings.Default, Group.Membership(), 500, new Term(9), baseRevision: 100));
@@ -89,7 +89,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void A_listing_goes_on_behind_the_last_key_of_the_page_before()
+    public void Listing_continues_after_the_last_key_of_the_previous_page()
     {
         for (int i = 0; i < 1000; i++)
             Put($"k/{i:d4}");
@@ -110,7 +110,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void After_key_need_not_exist_nor_have_the_prefix()
+    public void AfterKey_does_not_need_to_exist_or_have_the_prefix()
     {
         Put("k/1");
         Put("k/3");
@@ -135,7 +135,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void A_page_holds_at_most_the_items_that_it_may()
+    public void Page_size_is_limited_to_the_maximum_number_of_items()
     {
         for (int i = 0; i <= Limits.PageItemsMax; i++)
             Put($"k{i:d5}");
@@ -147,7 +147,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void A_page_ends_when_its_bytes_are_full_but_holds_at_least_one_item()
+    public void Page_ends_at_its_byte_limit_but_contains_at_least_one_item()
     {
         string half = new('v', Limits.PageBytesMax / 2);
         foreach (string key in (string[])["a", "b"])

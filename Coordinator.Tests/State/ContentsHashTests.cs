@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Rule 9: replicas that differ in anything have another hash; those that agree have the same one.</summary>
+/// <summary>
+/// Tests that replicas with any difference have different hashes, and identical replicas have the same hash (rule 9).
+/// </summary>
 public sealed class ContentsHashTests
 {
     [Theory]
@@ -12,7 +14,7 @@ public sealed class ContentsHashTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void After_any_log_the_hash_that_was_kept_up_is_the_one_computed_from_the_contents(int seed)
+    public void The_incremental_hash_matches_the_hash_computed_from_the_contents_after_any_log(int seed)
     {
         var random = new Random(seed);
         var source = new CommandSource(random);
@@ -34,7 +36,7 @@ public sealed class ContentsHashTests
     }
 
     [Fact]
-    public void A_configuration_that_is_emptied_again_hashes_as_one_that_was_always_empty()
+    public void An_emptied_configuration_has_the_same_hash_as_one_that_was_always_empty()
     {
         var group = new Group();
         group.Put("a", "1");
@@ -47,7 +49,7 @@ public sealed class ContentsHashTests
     }
 
     [Fact]
-    public void Neither_a_comparison_nor_a_snapshot_stops_a_peer_for_the_number_of_audit_records_or_past_holdings()
+    public void Comparison_and_snapshot_pauses_do_not_grow_with_the_number_of_audit_records_or_past_grants()
     {
         var group = new Group();
         long session = group.Create();
@@ -78,7 +80,7 @@ public sealed class ContentsHashTests
 
     [Theory]
     [MemberData(nameof(Fields))]
-    public void Another_record_has_another_hash(string field)
+    public void Changing_any_field_of_a_record_changes_its_hash(string field)
     {
         ConfigRecord record = Record();
         ulong before = record.HashWith("key");
@@ -94,9 +96,10 @@ public sealed class ContentsHashTests
         Assert.NotEqual(before, changed.HashWith(field == "key" ? "kez" : "key"));
     }
 
-    // What a snapshot holds is what there is: each byte of it, the checksum aside, is in the hash, or breaks a rule.
+    // A snapshot contains the entire state, so every byte except the checksum must either affect the hash or fail
+    // validation.
     [Fact]
-    public void Every_byte_of_a_snapshot_counts()
+    public void Every_byte_of_a_snapshot_affects_the_hash()
     {
         var group = new Group();
         long session = group.Create(nonce: new byte[16], metadata: "meta");
@@ -114,7 +117,7 @@ public sealed class ContentsHashTests
             if (TryRead(altered) is not { } state)
                 continue;
             read++;
-            Assert.True(whole != state.ContentsHash(), $"byte {i} does not count");
+            Assert.True(whole != state.ContentsHash(), $"byte {i} does not affect the hash");
         }
         Assert.True(read > 100, $"only {read} altered snapshots could be read");
     }

@@ -8,7 +8,7 @@ public sealed class DueHeapTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void What_is_due_comes_in_the_order_of_time_then_id_whatever_was_moved_or_taken_out(int seed)
+    public void Due_items_are_ordered_by_time_then_id_after_any_postponements_and_removals(int seed)
     {
         var random = new Random(seed);
         var heap = new DueHeap();
@@ -41,7 +41,7 @@ public sealed class DueHeapTests
     }
 
     [Fact]
-    public void A_deadline_is_never_moved_nearer()
+    public void Moving_a_deadline_earlier_or_adding_an_item_twice_throws()
     {
         var heap = new DueHeap();
         var item = new Item(1) { DueUs = 10 };

@@ -18,7 +18,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public void The_first_candidate_leads_and_publishes_its_value_and_the_others_wait_in_line()
+    public void The_first_candidate_becomes_leader_and_publishes_its_value_while_the_others_queue()
     {
         long token = Campaign(_a, "host-a").Result.Token;
         Assert.Equal([new ElectionChanged("e", _a, token, "host-a")], _group.Effects.ElectionsChanged);
@@ -31,7 +31,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public void A_leader_who_resigns_or_dies_is_followed_by_the_next_in_one_event()
+    public void A_leader_that_resigns_or_dies_is_replaced_by_the_next_candidate_in_one_event()
     {
         Campaign(_a, "host-a");
         Campaign(_b, "host-b");
@@ -51,7 +51,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public void Only_the_leader_proclaims_a_new_value()
+    public void Only_the_leader_can_proclaim_a_new_value()
     {
         long token = Campaign(_a, "old").Result.Token;
         Campaign(_b, "other");
@@ -64,7 +64,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public void A_leader_hands_over_to_the_candidate_it_names_whatever_its_place_in_line()
+    public void A_leader_can_hand_over_to_a_named_candidate_regardless_of_its_queue_position()
     {
         long token = Campaign(_a, "host-a").Result.Token;
         Campaign(_b, "host-b");
@@ -80,7 +80,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public void A_leader_who_names_nobody_that_waits_stays_the_leader()
+    public void A_handover_to_a_session_that_is_not_a_candidate_fails_and_keeps_the_leader()
     {
         Campaign(_a, "host-a");
 

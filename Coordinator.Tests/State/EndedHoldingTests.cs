@@ -5,7 +5,7 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Who held what, from when until when: what an operator asks after the night.</summary>
+/// <summary>Tests the history of past grants, which shows operators which session held a resource and when.</summary>
 public sealed class EndedHoldingTests
 {
     /// <summary>2026-12-22 02:13 UTC.</summary>
@@ -16,7 +16,7 @@ public sealed class EndedHoldingTests
     private long _unixMs = Night;
 
     [Fact]
-    public void Each_end_is_told_with_its_holder_and_its_times()
+    public void Each_past_grant_records_its_holder_times_and_end_reason()
     {
         long worker = Do(new Command { CreateSession = new CreateSession { TtlUs = 600 * Group.Second, Metadata = "worker-3/812" } }).SessionId;
         long dying = Do(new Command { CreateSession = new CreateSession { TtlUs = Group.Second } }).SessionId;
@@ -44,7 +44,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void Who_held_it_at_a_time_is_found_whether_it_holds_it_still_or_not()
+    public void A_query_by_time_finds_both_current_and_past_holders()
     {
         long first = _group.Create(ttl: 600 * Group.Second), second = _group.Create(ttl: 600 * Group.Second);
         Hold(first, "x");
@@ -67,7 +67,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void Pages_go_on_where_the_last_one_ended()
+    public void Each_page_continues_where_the_previous_one_ended()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         for (int i = 0; i < 5; i++)
@@ -84,7 +84,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void However_many_short_ones_there_are_they_push_out_only_each_other()
+    public void Short_grants_never_evict_long_grants_from_the_history()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         HoldAndRelease(session, "long", stamp: _group.State.LogTimeUs + Group.Second);
@@ -95,7 +95,7 @@ public sealed class EndedHoldingTests
         Assert.InRange(_group.State.Holdings.Ended.Short.Count, EndedHoldings.ShortKept, EndedHoldings.ShortKept + EndedList.BlockSize);
         Assert.Equal("long", Assert.Single(Past(new ListPastHoldings { Prefix = "lo" })).Name);
 
-        // A replica that begins with a snapshot drops the same ones at the same entry.
+        // A replica that is loaded from a snapshot must evict the same records at the same entry.
         Group copy = _group.Copy();
         for (int i = 0; i <= EndedList.BlockSize; i++)
         {
@@ -106,7 +106,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void Long_names_and_labels_are_kept_for_fewer_of_them()
+    public void The_history_keeps_fewer_records_when_names_and_labels_are_long()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         var list = new EndedList(kept: int.MaxValue);
@@ -134,7 +134,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void A_restored_group_knows_who_held_what_in_the_one_before()
+    public void A_restored_group_keeps_the_grant_history_of_the_original()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         HoldAndRelease(session, "before", stamp: 0);

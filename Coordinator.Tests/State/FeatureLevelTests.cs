@@ -4,22 +4,25 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Rule 25: what apply does depends on the replicated level, never on the program.</summary>
+/// <summary>
+/// Tests that the effect of an entry depends on the replicated feature level and never on the software version (rule
+/// 25).
+/// </summary>
 public sealed class FeatureLevelTests
 {
     [Fact]
-    public void A_command_of_a_later_level_is_applied_as_a_program_applies_it_that_does_not_know_it()
+    public void A_command_above_the_feature_level_is_applied_like_an_unknown_command()
     {
         Group known = AtLevel(FeatureLevels.First);
         Group unknown = AtLevel(FeatureLevels.First);
         Group.IsRefused(known.Apply(Check()), ErrorCode.InvalidRequest);
-        // To such a program the operation is a field that it skips.
+        // An older version skips the operation as an unknown field, so it sees an empty command.
         Group.IsRefused(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
         Assert.Equal(unknown.Snapshot(), known.Snapshot());
     }
 
     [Fact]
-    public void From_its_level_on_a_command_is_applied()
+    public void A_command_is_applied_once_its_feature_level_is_reached()
     {
         Group group = AtLevel(FeatureLevels.First);
         group.Apply(Raise(FeatureLevels.StateHashInLog));
@@ -27,7 +30,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void A_level_rises_and_never_falls_and_is_in_the_snapshot_and_in_the_hash()
+    public void The_feature_level_never_decreases_and_is_part_of_the_snapshot_and_the_hash()
     {
         Group raised = AtLevel(FeatureLevels.First);
         Group same = AtLevel(FeatureLevels.First);
@@ -42,7 +45,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void A_check_counts_in_the_hash_with_what_it_says()
+    public void The_contents_of_a_state_check_affect_the_hash()
     {
         Group one = AtLevel(FeatureLevels.StateHashInLog);
         Group other = AtLevel(FeatureLevels.StateHashInLog);
@@ -52,7 +55,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void Before_its_level_a_policy_is_taken_without_quotas_and_a_key_is_nobodys()
+    public void Below_the_quota_level_a_policy_is_stored_without_quotas_and_keys_have_no_owner()
     {
         Group late = AtLevel(FeatureLevels.AccessRights), early = AtLevel(FeatureLevels.AccessRights);
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Keys } } });
@@ -64,7 +67,8 @@ public sealed class FeatureLevelTests
         Assert.Equal(ErrorCode.Ok, late.Apply(write).Result.Error);
         early.Apply(write);
 
-        // Byte for byte what a program writes that knows no quotas: the level's own fields come with the level.
+        // The snapshot must be identical to that of a version without quotas. A level's fields are written only once
+        // the level is reached.
         Assert.Equal(early.Snapshot(), late.Snapshot());
         Assert.Equal(late.State.ContentsHash(), late.Copy().State.ContentsHash());
         late.Apply(Raise(FeatureLevels.Quotas));
@@ -72,7 +76,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void Before_its_level_a_field_is_not_there_though_the_rules_would_refuse_it()
+    public void A_field_is_ignored_below_its_feature_level_even_if_its_value_is_invalid()
     {
         Group late = AtLevel(FeatureLevels.Jobs - 1), early = AtLevel(FeatureLevels.Jobs - 1);
         foreach (Group group in (Group[])[late, early])
@@ -89,7 +93,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void Before_its_level_a_quota_of_jobs_is_of_an_unknown_kind()
+    public void A_job_quota_is_rejected_as_an_unknown_kind_below_its_feature_level()
     {
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Jobs } } });
         Assert.Equal(FeatureLevels.Jobs, FeatureLevels.Required(put));
@@ -116,7 +120,7 @@ public sealed class FeatureLevelTests
     [Theory]
     [InlineData(0)]
     [InlineData(-1)]
-    public void There_is_no_level_below_the_first(int level)
+    public void A_feature_level_below_the_first_is_rejected(int level)
     {
         Group.IsRefused(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
         Assert.Throws<ArgumentOutOfRangeException>(() => AtLevel(level));

@@ -6,13 +6,17 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A state and the log that feeds it: each call is the next entry, without a stamp unless it is given one.</summary>
+/// <summary>
+/// A test wrapper that applies commands to a state. Each call applies the next log entry, which has no timestamp unless
+/// one is given.
+/// </summary>
 internal sealed class Group(CoordinationState state)
 {
     public const long Second = 1_000_000;
     public const long Unbounded = CommandRules.UnboundedWait;
 
-    // Magic, version, level, 10 limits of 4 bytes and 2 of 8; index, term, log time, hash.
+    // The header consists of the magic number, version, level, ten 4-byte limits and two 8-byte limits, followed by the
+    // index, term, log time and hash.
     private const int SnapshotPositionBytes = 13 * 4 + 2 * 8 + 4 * 8;
 
     public Group(StateSettings? settings = null)
@@ -46,7 +50,7 @@ internal sealed class Group(CoordinationState state)
         return State.Apply(State.AppliedIndex + 1, State.AppliedTerm, stamp, command, Effects);
     }
 
-    /// <summary>A membership entry, as a leader proposes it.</summary>
+    /// <summary>Applies a membership change entry as a leader would propose it.</summary>
     public ApplyResult ChangePeers(params PeerChange[] changes)
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { changes } } };
@@ -55,7 +59,7 @@ internal sealed class Group(CoordinationState state)
         return State.Apply(State.AppliedIndex + 1, State.AppliedTerm, 0, command, change, Effects);
     }
 
-    /// <summary>Raft's own entry, out of a joint configuration.</summary>
+    /// <summary>Applies the entry with which Raft leaves a joint configuration.</summary>
     public ApplyResult LeaveJoint()
     {
         Effects.Clear();
@@ -188,10 +192,13 @@ internal sealed class Group(CoordinationState state)
         return output.WrittenSpan.ToArray();
     }
 
-    /// <summary>The snapshot without position, hash and checksum: what entries that change nothing leave alone.</summary>
+    /// <summary>
+    /// Returns the snapshot without its position, hash and checksum. An entry that changes nothing leaves these bytes
+    /// unchanged.
+    /// </summary>
     public byte[] SnapshotContents() => Snapshot()[SnapshotPositionBytes..^4];
 
-    /// <summary>Another replica that begins with this one's snapshot.</summary>
+    /// <summary>Creates another replica from this replica's snapshot.</summary>
     public Group Copy() => new(CoordinationState.ReadSnapshot(Snapshot()));
 
     public static void IsGranted(ApplyResult result, long token)

@@ -9,7 +9,7 @@ public sealed class HistoryTests
     private readonly Group _group = new();
 
     [Fact]
-    public void A_key_is_read_as_it_was_at_each_revision()
+    public void A_key_can_be_read_at_each_past_revision()
     {
         _group.Put("a", "1");
         _group.Put("a", "2");
@@ -20,7 +20,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_listing_at_a_revision_goes_on_page_by_page_while_the_present_changes()
+    public void A_paged_listing_at_a_revision_is_not_affected_by_concurrent_changes()
     {
         for (int i = 0; i < 20; i++)
             _group.Put($"k/{i:d2}", "old");
@@ -42,7 +42,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Compaction_forgets_what_lies_below_a_revision_and_the_state_at_it_stays()
+    public void Compaction_discards_earlier_revisions_and_keeps_the_state_at_the_compacted_revision()
     {
         for (int i = 1; i <= 5; i++)
             _group.Put("a", $"{i}");
@@ -58,9 +58,11 @@ public sealed class HistoryTests
         Assert.Equal(2, _group.State.ReadEvents("a", false, 4, 1000).Revisions.Count);
     }
 
-    /// <summary>A roll-back, or the end of a session, changes more keys at once than other entries drop.</summary>
+    /// <summary>
+    /// A rollback or the end of a session can change more keys in one entry than a normal entry cleans up.
+    /// </summary>
     [Fact]
-    public void What_large_revisions_leave_behind_is_dropped_as_fast_as_it_comes()
+    public void History_cleanup_keeps_up_with_large_revisions()
     {
         const int Keys = 3 * ConfigHistory.DroppedPerEntry;
         var group = new Group(StateSettings.Default with { HistoryRevisions = 2 });
@@ -78,7 +80,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void What_was_compacted_is_dropped_a_bounded_number_at_a_time_and_shows_nowhere()
+    public void Compacted_history_is_deleted_incrementally_without_affecting_the_hash_or_snapshot()
     {
         for (int i = 0; i < 3 * ConfigHistory.DroppedPerEntry; i++)
             _group.Put($"k/{i}", "v");
@@ -97,13 +99,13 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void The_size_of_the_configuration_is_about_what_its_snapshot_takes()
+    public void The_configuration_size_approximates_its_size_in_the_snapshot()
     {
         int empty = _group.Snapshot().Length;
         for (int i = 0; i < 1_000; i++)
             _group.Put($"key/{i % 600}", new string('v', i % 100));
         Compact(_group.State.Revision);
-        // Who has changed what is kept in a log of its own, which has a limit.
+        // Exclude the audit log, which is stored separately and has its own limit.
         empty += AuditBytes();
         long size = _group.State.ConfigurationBytes;
         Assert.InRange(size, (_group.Snapshot().Length - empty) * 0.8, (_group.Snapshot().Length - empty) * 1.2);
@@ -124,7 +126,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Only_so_many_revisions_are_kept()
+    public void The_history_is_limited_by_revision_count()
     {
         var group = new Group(new StateSettings { HistoryRevisions = 3 });
         for (int i = 0; i < 3; i++)
@@ -135,7 +137,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_revision_is_kept_up_to_its_age_in_log_time_and_not_a_microsecond_longer()
+    public void The_history_is_limited_by_age_in_log_time_to_the_microsecond()
     {
         var group = new Group(new StateSettings { HistoryAgeUs = Group.Second });
         group.Advance(1);
@@ -147,9 +149,10 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Replaced_values_are_kept_up_to_so_many_bytes()
+    public void The_history_is_limited_by_the_size_of_replaced_values()
     {
-        // Each change costs the key; from the second on the replaced value and its type ("text/plain") as well.
+        // Each change counts the key's length. Every change after the first also counts the replaced value and its
+        // content type ("text/plain").
         var group = new Group(new StateSettings { HistoryBytes = 1 + 2 * (1 + 100 + 10) });
         for (int i = 0; i < 3; i++)
             group.Put("a", new string('v', 100));
@@ -159,7 +162,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_prefix_is_rolled_back_as_one_revision_and_keys_created_since_are_deleted()
+    public void Rolling_back_a_prefix_uses_one_revision_and_deletes_keys_created_since()
     {
         _group.Put("p/a", "1");
         _group.Put("p/b", "1");
@@ -181,7 +184,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_roll_back_changes_at_most_so_many_keys()
+    public void A_rollback_is_limited_in_the_number_of_keys_it_changes()
     {
         var group = new Group(new StateSettings { KeysPerRevision = 2 });
         foreach (string key in (string[])["0", "a", "b", "c"])
@@ -194,7 +197,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Keys_bound_to_a_session_end_with_it_in_one_revision_and_in_their_order()
+    public void Keys_bound_to_a_session_are_deleted_in_key_order_in_one_revision_when_it_ends()
     {
         long session = _group.Create(ttl: Group.Second, stamp: 1);
         foreach (string key in (string[])["b", "a", "c"])
@@ -214,7 +217,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_roll_back_leaves_the_keys_of_sessions_alone_and_brings_none_of_them_back()
+    public void A_rollback_neither_changes_nor_restores_session_bound_keys()
     {
         long session = _group.Create();
         Bind(_group, session, "gone");
@@ -228,7 +231,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void One_key_too_many_is_not_bound_until_another_one_is_free()
+    public void Binding_a_key_beyond_the_session_limit_fails_until_another_key_is_unbound()
     {
         var group = new Group(new StateSettings { KeysPerSession = 2 });
         long session = group.Create();
@@ -241,7 +244,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Events_come_in_whole_revisions_and_say_from_where_to_read_on()
+    public void Event_pages_contain_whole_revisions_and_the_next_revision_to_read()
     {
         var big = new Transaction();
         for (int i = 0; i < 100; i++)

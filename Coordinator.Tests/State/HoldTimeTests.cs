@@ -3,7 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Maximum hold, lock delay, and what an operator can do about a holder.</summary>
+/// <summary>Tests the maximum hold time, the lock delay, and the operator actions on a holder.</summary>
 public sealed class HoldTimeTests
 {
     private readonly Group _group = new();
@@ -17,7 +17,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_maximum_hold_counts_from_the_grant_and_ends_the_holding_in_the_log()
+    public void The_maximum_hold_time_starts_at_the_grant_and_ends_the_grant_in_the_log()
     {
         _group.Acquire(_b, "x");
         _group.Acquire(_a, new AcquireLock { Name = "x", WaitUs = Group.Unbounded, MaxHoldUs = 2 * Group.Second });
@@ -35,7 +35,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void Each_hold_of_a_session_has_its_own_maximum_and_the_holding_lasts_as_long_as_the_longest()
+    public void Each_reentrant_hold_has_its_own_maximum_and_the_lock_lasts_as_long_as_the_longest()
     {
         _group.Acquire(_a, Reader(2), request: 1);
         Assert.True(_group.Acquire(_a, Reader(4), request: 2).Result.OwnEnd);
@@ -44,7 +44,7 @@ public sealed class HoldTimeTests
         Assert.Equal((3, -1L), (_group.Lock("x")!.Holders[0].Holds, _group.Lock("x")!.Holders[0].RemainingUs));
         Assert.Equal(_group.Snapshot(), _group.Copy().Snapshot());
 
-        // The time of the other two is over.
+        // The other two holds have expired.
         Assert.Equal(0, ReleaseOf(3).Result.Holds);
         Assert.Null(_group.Lock("x"));
 
@@ -59,7 +59,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void The_holds_of_a_client_that_knows_no_maxima_apart_all_end_with_the_first_one()
+    public void All_holds_of_an_older_client_end_with_the_maximum_of_the_first_hold()
     {
         _group.Acquire(_a, EarlierReader(4), request: 1);
         Assert.False(_group.Acquire(_a, EarlierReader(2), request: 2).Result.OwnEnd);
@@ -87,7 +87,7 @@ public sealed class HoldTimeTests
         _group.Apply(new Command { SessionId = _a, ReleaseLock = new ReleaseLock { Name = "x", AcquireRequestId = request } });
 
     [Fact]
-    public void After_a_holder_s_death_nobody_is_granted_for_the_delay()
+    public void A_lock_is_not_granted_during_the_lock_delay_after_its_holder_expires()
     {
         long dying = _group.Create(ttl: Group.Second);
         _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = 5 * Group.Second });
@@ -106,7 +106,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_release_and_a_closed_session_delay_nobody()
+    public void A_release_or_a_closed_session_does_not_trigger_the_lock_delay()
     {
         _group.Acquire(_a, new AcquireLock { Name = "x", LockDelayUs = 5 * Group.Second });
         _group.Release(_a, "x");
@@ -118,7 +118,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_delay_that_nobody_waits_for_is_forgotten_when_it_is_over()
+    public void A_lock_without_waiters_is_removed_when_its_delay_ends()
     {
         long dying = _group.Create(ttl: Group.Second);
         _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = Group.Second });
@@ -136,7 +136,7 @@ public sealed class HoldTimeTests
     [InlineData(0, 61, ErrorCode.InvalidHoldTime)]
     [InlineData(-1, 0, ErrorCode.InvalidHoldTime)]
     [InlineData(0, -1, ErrorCode.InvalidHoldTime)]
-    public void Times_have_limits(int maxHoldSeconds, int delaySeconds, ErrorCode expected) => Assert.Equal(
+    public void The_maximum_hold_time_and_lock_delay_are_range_checked(int maxHoldSeconds, int delaySeconds, ErrorCode expected) => Assert.Equal(
         expected,
         _group.Acquire(_a, new AcquireLock
         {
@@ -146,7 +146,7 @@ public sealed class HoldTimeTests
         }).Result.Error);
 
     [Fact]
-    public void A_forced_release_hands_on_and_is_kept_with_its_reason()
+    public void A_forced_release_grants_the_next_waiter_and_is_recorded_with_its_reason()
     {
         long token = _group.Acquire(_a, new AcquireLock { Name = "x", Label = "job 7" }).Result.Token;
         _group.Acquire(_b, "x", Group.Unbounded);
@@ -165,7 +165,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void The_audit_list_keeps_the_last_ones_and_their_numbers()
+    public void The_list_of_forced_releases_keeps_the_latest_records_with_their_numbers()
     {
         var group = new Group(new StateSettings { ForcedReleasesKept = 2 });
         long session = group.Create();
@@ -184,7 +184,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_holder_who_is_asked_to_let_go_hears_of_it_and_goes_on_holding()
+    public void A_release_request_notifies_the_holder_without_ending_its_grant()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
 

@@ -3,12 +3,12 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Random commands about holdings of all kinds, on few enough names to collide.</summary>
+/// <summary>Generates random commands for all kinds of grants, with few enough names that they conflict.</summary>
 internal sealed class HoldingSource(Random random)
 {
     private static readonly string[] Names = ["a", "b", "b/c"];
 
-    // What most of a log is about: spread over all kinds, few commands would meet.
+    // The kind that most commands use. With an even distribution over all kinds, few commands would conflict.
     private readonly HoldingKind _mostly = (HoldingKind)random.Next(3);
     private long _lease;
 
@@ -84,7 +84,7 @@ internal sealed class HoldingSource(Random random)
             AddMore(acquire);
         else if (acquire.Kind == HoldingKind.Lock)
             Vary(acquire);
-        // Some of what may not have it asks for it too.
+        // Occasionally also request a minimum hold time where it is not allowed.
         if (acquire.Kind == HoldingKind.Lock && random.Next(acquire.Shared || acquire.Reentrant || acquire.Upgrade ? 30 : 2) == 0)
             (acquire.AtLeastUs, acquire.Value) = (random.Next(1, 900_000), CommandRules.HeldAtLeastValue);
         return acquire;
@@ -93,7 +93,7 @@ internal sealed class HoldingSource(Random random)
     private void Vary(AcquireLock acquire)
     {
         acquire.Reentrant = random.Next(2) == 0;
-        // Some come from earlier programs.
+        // Some requests simulate older clients.
         acquire.OwnEnd = acquire.Reentrant && acquire.LockDelayUs % 2 == 0;
         acquire.Upgradeable = acquire.Shared && random.Next(3) == 0;
         acquire.Upgrade = acquire.Upgradeable || (!acquire.Reentrant && !acquire.Shared && random.Next(4) > 0);

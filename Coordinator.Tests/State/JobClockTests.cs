@@ -3,13 +3,16 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Clocks that are wrong, or differ: none keeps runs out for longer than it is wrong, and none starts one twice.</summary>
+/// <summary>
+/// Tests jobs with wrong or skewed clocks. A wrong clock must not block runs after it is corrected, and must never
+/// start a run twice.
+/// </summary>
 public sealed class JobClockTests
 {
     private const long Hour = 3_600_000;
     private const long Day = 24 * Hour;
 
-    /// <summary>02:00 at night.</summary>
+    /// <summary>A due time at 02:00.</summary>
     private const long Due = (100 * Day) + (2 * Hour);
 
     private readonly JobGroup _jobs = new() { NowMs = Due + 200 };
@@ -18,7 +21,7 @@ public sealed class JobClockTests
     [InlineData("new")]
     [InlineData("removed")]
     [InlineData("restored")]
-    public void Of_a_crontab_on_several_machines_one_starts_the_run_that_a_new_job_is_put_for(string how)
+    public void Only_one_of_several_crontab_machines_starts_the_first_run_of_a_new_job(string how)
     {
         JobGroup jobs = _jobs;
         if (how != "new")
@@ -43,7 +46,7 @@ public sealed class JobClockTests
     [InlineData("run now")]
     [InlineData("resumed")]
     [InlineData("run")]
-    public void A_clock_that_was_ahead_keeps_nothing_out_when_it_is_right_again(string what)
+    public void A_clock_that_was_ahead_does_not_block_runs_after_it_is_corrected(string what)
     {
         const long ahead = Due + (365 * Day);
         _jobs.NowMs = what == "new" ? ahead : Due - Hour;
@@ -74,14 +77,14 @@ public sealed class JobClockTests
             Group.IsRefused(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
             if (what is "new" or "resumed")
                 continue;
-            // What it has started stays started.
+            // A run that started under the wrong clock is not started again.
             jobs.NowMs = ahead;
             Group.IsRefused(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
         }
     }
 
     [Fact]
-    public void What_was_run_is_not_run_again_though_the_job_is_resumed_under_a_slow_clock()
+    public void Completed_runs_are_not_repeated_when_the_job_is_resumed_under_a_slow_clock()
     {
         long instance = _jobs.Follow();
         for (int i = 1; i <= 100; i++)
@@ -101,7 +104,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void Between_two_clocks_there_may_be_a_little()
+    public void Small_clock_skew_is_tolerated()
     {
         long instance = _jobs.Follow();
         _jobs.NowMs -= 60_000;
@@ -110,7 +113,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void A_run_that_is_asked_for_has_a_due_time_of_its_own()
+    public void A_manually_requested_run_gets_a_unique_due_time()
     {
         long instance = _jobs.Follow();
         _jobs.Run(instance, Due + Day);
@@ -123,7 +126,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void Times_that_were_started_are_never_forgotten_and_the_widest_gaps_stay_free()
+    public void StartedTimes_keeps_all_started_times_and_leaves_the_widest_gaps_free()
     {
         var started = new StartedTimes();
         var added = new HashSet<long>();

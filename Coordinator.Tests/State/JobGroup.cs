@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A group with the job "nightly", and the words to instances of it. Its clock is the leader's, in milliseconds.</summary>
+/// <summary>A test group with the job "nightly" and helpers for the commands that job instances send.</summary>
 internal sealed class JobGroup(Group group)
 {
     public const string Job = "nightly";
@@ -17,7 +17,7 @@ internal sealed class JobGroup(Group group)
 
     public Group Log { get; } = group;
 
-    /// <summary>By the clock of the leader's silo.</summary>
+    /// <summary>The wall-clock time of the leader's silo, in Unix milliseconds.</summary>
     public long NowMs { get; set; } = 1_000_000;
 
     public JobGroup Copy() => new(Log.Copy()) { NowMs = NowMs };
@@ -41,7 +41,7 @@ internal sealed class JobGroup(Group group)
         },
         stamp);
 
-    /// <summary>An instance that has put the schedule.</summary>
+    /// <summary>Creates a session for an instance and registers the schedule with it.</summary>
     public long Follow(string schedule = "A", long ttl = 3600 * Group.Second, string job = Job)
     {
         long session = Create(ttl);
@@ -49,7 +49,8 @@ internal sealed class JobGroup(Group group)
         return session;
     }
 
-    /// <param name="version">0: of the schedule in force.</param>
+    /// <summary>Creates the acquire that starts a run.</summary>
+    /// <param name="version">The schedule version. <see cref="Start"/> replaces 0 with the current version.</param>
     public static AcquireLock Claim(long due, long version, bool again = false, string job = Job) => new()
     {
         Name = job,
@@ -85,14 +86,14 @@ internal sealed class JobGroup(Group group)
     public ApplyResult Change(JobChange change, string job = Job) =>
         Log.Apply(new Command { ChangeJob = new ChangeJob { Name = job, Change = change, AsOfUnixMs = NowMs } });
 
-    /// <summary>Null: there is none.</summary>
+    /// <summary>Returns the job, or <see langword="null"/> if it does not exist.</summary>
     public JobInfo? Info(string job = Job, int runs = 100)
     {
         QueryAnswer answer = Log.State.Query(new Query { ListJobs = new ListJobs { Name = job, Runs = runs } });
         return answer.Error == ErrorCode.JobNotFound ? null : Assert.Single(answer.Jobs);
     }
 
-    /// <summary>What the session is told next; null: nothing.</summary>
+    /// <summary>Returns the next watch page for the session, or <see langword="null"/> if there is none.</summary>
     public WatchPage? Told(long session, long seenIndex) => WatchPages.Next(
         Log.State, new WatchTicket(new Watch { Jobs = new ObserveJobs { SessionId = session, SeenIndex = seenIndex } }), 1024, Log.State.LogTimeUs);
 }

@@ -5,8 +5,8 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Random words about jobs, against what docs/state.md says of them, on replicas that begin with a snapshot in the middle, and in groups whose level
-/// does not know jobs at first.
+/// Checks random job commands against a model of <c>docs/state.md</c>. It includes replicas that are loaded from
+/// intermediate snapshots and groups that start below the feature level for jobs.
 /// </summary>
 public sealed class JobPropertyTests
 {
@@ -19,7 +19,7 @@ public sealed class JobPropertyTests
     private readonly HashSet<string> _seen = [];
 
     [Fact]
-    public void Replicas_do_what_the_page_says()
+    public void Replicas_match_the_documented_job_model()
     {
         TestSeeds.Run(1, Cases, Run);
         if (!TestSeeds.AreAll)

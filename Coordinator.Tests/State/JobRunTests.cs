@@ -3,7 +3,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A run is a lock: one instance is granted it, and the run ends with it.</summary>
+/// <summary>
+/// Tests job runs. A run is a lock that is granted to one instance, and the run ends when the lock does.
+/// </summary>
 public sealed class JobRunTests
 {
     private const long Due = 2_000_000;
@@ -39,7 +41,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Nothing_is_started_before_its_time_or_under_another_schedule_or_in_a_pause()
+    public void A_run_does_not_start_early_under_a_replaced_schedule_or_while_paused()
     {
         _jobs.NowMs = Due - 1;
         Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
@@ -57,7 +59,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_plain_lock_of_the_name_keeps_runs_out_and_is_asked_back_if_it_is_only_kept()
+    public void A_plain_lock_with_the_jobs_name_blocks_runs_and_gets_a_release_request_if_it_is_cached()
     {
         _jobs.NowMs = Due;
         long plain = _jobs.Create();
@@ -74,7 +76,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_lost_run_is_started_again_or_given_up_as_its_holder_has_said(bool again)
+    public void A_lost_run_is_restarted_or_abandoned_as_its_holder_specified(bool again)
     {
         foreach (string how in (string[])["expired", "closed", "forced", "released"])
         {
@@ -115,7 +117,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_run_that_is_lost_each_time_waits_longer_each_time_up_to_five_minutes()
+    public void The_restart_delay_of_a_repeatedly_lost_run_doubles_up_to_five_minutes()
     {
         List<long> waits = [];
         _jobs.Run(_a, Due, again: true);
@@ -138,7 +140,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void It_may_be_started_again_by_the_entry_that_ends_its_holder()
+    public void A_lost_run_can_be_restarted_by_the_entry_that_expires_its_holder()
     {
         long dying = _jobs.Follow(ttl: 10 * Group.Second);
         _jobs.Run(dying, Due, again: true);
@@ -150,7 +152,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
-    public void A_failed_run_is_tried_again_after_its_delay_by_anybody(RunOutcome outcome)
+    public void Any_instance_can_retry_a_failed_run_after_its_delay(RunOutcome outcome)
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, outcome, retryAfter: 30 * Group.Second, message: "why");
@@ -166,7 +168,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void What_is_handed_over_goes_on_at_once_and_counts_as_no_failure()
+    public void A_handed_over_run_resumes_immediately_and_does_not_count_as_a_failure()
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, RunOutcome.HandedOver);
@@ -175,7 +177,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void The_next_due_time_takes_the_place_of_what_was_to_be_tried_again()
+    public void The_next_due_run_replaces_a_pending_retry()
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, RunOutcome.Failed, retryAfter: 0);
@@ -186,7 +188,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Whoever_asks_for_a_run_gets_one_after_the_present_one_in_a_pause_too()
+    public void A_requested_run_starts_after_the_current_run_even_while_the_job_is_paused()
     {
         _jobs.Run(_a, Due, again: true);
         _jobs.Change(JobChange.Pause);
@@ -198,7 +200,7 @@ public sealed class JobRunTests
         Assert.Equal((Due + 100, 1, true), (asked.DueUnixMs, asked.Attempt, asked.AskedFor));
         Group.IsRefused(_jobs.Start(_b, Due + 100), ErrorCode.LockNotAcquired);
 
-        // Lost, it isn't started again: what was asked for will do.
+        // The lost run is not restarted, because the requested run replaces it.
         _jobs.Log.Release(_a, JobGroup.Job);
         Assert.Equal(asked, _jobs.Info()!.Pending);
         Group.IsRefused(_jobs.Start(_b, Due + 150), ErrorCode.JobPaused);
@@ -209,7 +211,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_run_is_asked_for_though_the_clock_has_gone_back()
+    public void A_run_can_be_requested_after_the_clock_was_set_back()
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, RunOutcome.Succeeded);
@@ -219,7 +221,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Whoever_asks_for_a_run_need_not_wait_until_it_is_tried_again()
+    public void Requesting_a_run_skips_the_retry_delay()
     {
         _jobs.Change(JobChange.RunNow);
         long due = _jobs.Info()!.Pending.DueUnixMs;
@@ -233,7 +235,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_resumed_job_tries_nothing_again_but_starts_what_was_asked_for()
+    public void Resuming_a_job_drops_pending_retries_but_keeps_a_requested_run()
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, RunOutcome.Failed, retryAfter: 0);
@@ -250,7 +252,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Who_has_not_heard_that_it_holds_a_run_is_told_as_of_any_lock()
+    public void A_holder_that_claims_its_run_again_gets_LockAlreadyHeld_with_the_token()
     {
         long token = _jobs.Run(_a, Due);
         foreach (JobGroup jobs in (JobGroup[])[_jobs, _jobs.Copy()])
@@ -263,7 +265,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Runs_that_end_together_end_in_one_order_on_all_replicas()
+    public void Runs_that_end_together_end_in_the_same_order_on_all_replicas()
     {
         _jobs.Follow(job: "other");
         _jobs.NowMs = Due;
@@ -273,7 +275,7 @@ public sealed class JobRunTests
             _jobs.Log.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = job } });
             _jobs.Log.Acquire(_b, Group.Shared(job));
         }
-        // One entry upgrades both, in the order of their names, and not in that of the requests.
+        // One entry grants both upgrades, in name order instead of request order.
         _jobs.Log.Acquire(_a, Group.Upgrade("other", Group.Unbounded));
         _jobs.Log.Acquire(_a, Group.Upgrade(JobGroup.Job, Group.Unbounded));
         _jobs.Log.End(_b);
@@ -288,7 +290,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_resumed_job_forgets_a_run_of_the_far_future_but_no_small_step_of_the_clock()
+    public void Resuming_a_job_ignores_a_run_in_the_far_future_but_not_a_small_clock_step()
     {
         _jobs.Run(_a, 100 * Due);
         _jobs.End(_a, RunOutcome.Succeeded);
@@ -305,7 +307,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_grant_that_nobody_has_heard_of_started_nothing()
+    public void A_grant_that_was_never_used_does_not_count_as_a_started_run()
     {
         _jobs.NowMs = Due;
         _jobs.Start(_a, Due, request: 1);
@@ -319,7 +321,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_run_lasts_as_long_as_its_lock_whatever_becomes_of_that()
+    public void A_run_lasts_as_long_as_its_lock_through_downgrades_upgrades_and_reentries()
     {
         long token = _jobs.Run(_a, Due);
         _jobs.Log.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = JobGroup.Job } });
@@ -336,7 +338,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_repeat_of_the_claim_hears_of_its_grant_and_starts_nothing()
+    public void A_retried_claim_returns_the_original_grant_and_starts_no_run()
     {
         _jobs.NowMs = Due;
         ApplyResult started = _jobs.Start(_a, Due, request: 1);
@@ -348,7 +350,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_job_is_removed_when_nobody_has_it_and_begins_anew()
+    public void A_job_can_be_removed_only_when_unused_and_starts_fresh_when_registered_again()
     {
         Group.IsRefused(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
         long cron = _jobs.Create();

@@ -3,13 +3,13 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Which of the schedules that instances put is in force, while programs are replaced by others.</summary>
+/// <summary>Tests which of the schedules that instances register is in effect during a rolling deployment.</summary>
 public sealed class JobScheduleTests
 {
     private readonly JobGroup _jobs = new();
 
     [Fact]
-    public void Each_instance_puts_the_same_and_one_schedule_is_in_force()
+    public void Instances_that_register_the_same_schedule_share_one_schedule_version()
     {
         long a = _jobs.Create(), b = _jobs.Create();
         ApplyResult first = _jobs.Put(a);
@@ -25,7 +25,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void A_new_schedule_begins_after_the_last_run()
+    public void A_new_schedule_takes_effect_after_the_last_run()
     {
         long a = _jobs.Follow("A");
         _jobs.Run(a, 2_000_000);
@@ -39,7 +39,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void An_old_instance_does_not_put_its_schedule_back_in_a_rolling_deployment()
+    public void An_old_instance_cannot_restore_its_schedule_during_a_rolling_deployment()
     {
         long old = _jobs.Follow("A");
         long versionOfA = _jobs.Info()!.ScheduleVersion;
@@ -53,7 +53,7 @@ public sealed class JobScheduleTests
         Assert.Equal(("B", 3), (_jobs.Info()!.Schedule, _jobs.Info()!.InstanceCount));
         Assert.Null(_jobs.Told(old, seen));
 
-        // The deployment is taken back: its last instance is closed.
+        // The deployment is rolled back, so its last instance closes its session.
         _jobs.Log.End(next);
         Assert.False(Assert.Single(_jobs.Told(restarted, seen + 2)!.Jobs).Followed);
         Assert.Equal(_jobs.Log.LastIndex + 1, _jobs.Put(restarted, "A").Result.Token);
@@ -62,7 +62,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void For_a_minute_an_expired_instance_may_be_back()
+    public void The_schedule_of_an_expired_instance_stays_in_effect_for_one_minute()
     {
         long old = _jobs.Follow("A");
         _jobs.Follow("B", ttl: 10 * Group.Second);
@@ -85,7 +85,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Who_is_back_in_time_keeps_its_schedule()
+    public void An_instance_that_returns_within_a_minute_keeps_its_schedule()
     {
         _jobs.Follow("A");
         _jobs.Follow("B", ttl: 10 * Group.Second);
@@ -100,7 +100,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void An_instance_may_change_its_own_mind()
+    public void An_instance_can_return_to_its_previous_schedule()
     {
         long only = _jobs.Follow("A");
         _jobs.Put(only, "B");
@@ -112,7 +112,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void What_a_command_puts_stays_replaced_until_it_is_restored()
+    public void A_replaced_schedule_of_a_one_shot_command_is_rejected_until_it_is_restored()
     {
         long cron = _jobs.Create();
         _jobs.Put(cron, "A", once: true);
@@ -127,7 +127,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void The_first_call_of_a_crontab_makes_the_job_and_runs_it()
+    public void The_first_crontab_call_creates_the_job_and_runs_it_once()
     {
         long cron = _jobs.Create(), other = _jobs.Create();
         _jobs.NowMs = 2_000_300;
@@ -143,7 +143,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void The_last_sixteen_schedules_are_known()
+    public void The_last_sixteen_replaced_schedules_are_remembered()
     {
         long cron = _jobs.Create();
         for (int i = 0; i <= 17; i++)
@@ -154,7 +154,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Jobs_that_nobody_has_followed_for_the_longest_time_make_room()
+    public void The_job_that_has_been_unfollowed_longest_is_evicted_when_the_table_is_full()
     {
         long instance = _jobs.Follow("A", job: "followed");
         long cron = _jobs.Create();
@@ -170,7 +170,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Nobody_pushes_out_the_jobs_of_others_nor_a_pause_nor_first_a_run_that_waits()
+    public void Eviction_spares_other_identities_jobs_paused_jobs_and_jobs_with_a_pending_run()
     {
         var group = new QuotaGroup();
         Identity shop = new() { Name = "shop" }, batch = new() { Name = "batch" };
@@ -200,7 +200,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void One_more_than_all_that_are_in_use_is_refused()
+    public void A_new_job_is_rejected_when_the_limit_is_reached_and_all_jobs_are_in_use()
     {
         for (int i = 0, session = 0; i < JobTable.JobsMax; i++)
         {
@@ -218,7 +218,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Who_may_not_run_a_job_any_more_follows_it_no_more_and_changes_are_in_the_audit_log()
+    public void A_session_stops_following_a_job_when_it_loses_permission_and_job_changes_are_audited()
     {
         var shop = new Identity { Name = "shop" };
         var boss = new Identity { Name = "operator", Operator = true };
@@ -269,7 +269,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void A_restored_group_knows_its_jobs_and_starts_nothing_that_may_have_been_started()
+    public void A_restored_group_keeps_its_jobs_and_rejects_runs_that_might_already_have_started()
     {
         long old = _jobs.Follow("A");
         _jobs.Run(_jobs.Follow("B"), 1_500_000, again: true);

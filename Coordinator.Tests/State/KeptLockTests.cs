@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Locks that a session may go on holding unused: others have them asked back.</summary>
+/// <summary>Tests cached locks, which a session holds unused until another session requests them.</summary>
 public sealed class KeptLockTests
 {
     private readonly Group _group = new();
@@ -20,7 +20,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void Who_wants_it_has_it_asked_back_once_and_is_the_next()
+    public void The_first_waiter_triggers_one_release_request_and_is_granted_next()
     {
         long token = Keep(_a).Result.Token;
         Assert.Empty(_group.Effects.ReleasesRequested);
@@ -37,7 +37,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_try_waits_for_the_answer()
+    public void A_try_waits_for_the_holder_to_release_a_cached_lock()
     {
         Keep(_a, stamp: Group.Second);
         Group.IsQueued(_group.Acquire(_b, "x", wait: 0), _group.LastIndex);
@@ -47,7 +47,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_try_is_refused_when_no_answer_comes_and_the_next_one_at_once()
+    public void A_try_fails_when_the_holder_does_not_respond_and_the_next_try_fails_immediately()
     {
         Keep(_a, stamp: Group.Second);
         Group.IsQueued(_group.Acquire(_b, "x", wait: 0), _group.LastIndex);
@@ -60,7 +60,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void Whoever_is_granted_it_while_others_wait_may_not_keep_it()
+    public void A_lock_that_is_granted_while_others_wait_cannot_be_cached()
     {
         Keep(_a);
         _group.Acquire(_b, new AcquireLock { Name = "x", WaitUs = Group.Unbounded, Concurrent = true, Kept = true });
@@ -73,7 +73,7 @@ public sealed class KeptLockTests
     [InlineData(true, 0, false)]
     [InlineData(false, 5, false)]
     [InlineData(false, 0, true)]
-    public void Nothing_but_a_plain_exclusive_lock_is_kept(bool isShared, long maxHoldSeconds, bool isReentrant)
+    public void Only_a_plain_exclusive_lock_can_be_cached(bool isShared, long maxHoldSeconds, bool isReentrant)
     {
         ApplyResult result = _group.Acquire(_a, new AcquireLock
         {
@@ -89,7 +89,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_snapshot_knows_it()
+    public void A_snapshot_preserves_that_a_lock_is_cached()
     {
         Keep(_a);
         Group copy = _group.Copy();
@@ -98,7 +98,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_repeat_is_told_the_same_by_a_copy_that_began_with_a_snapshot()
+    public void A_repeated_acquire_gets_the_same_result_from_a_replica_restored_from_a_snapshot()
     {
         var acquire = new AcquireLock { Name = "x", Concurrent = true, Kept = true };
         CommandResult first = _group.Acquire(_a, acquire, request: 1).Result;
@@ -109,7 +109,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_group_of_an_earlier_level_keeps_nothing_and_says_so()
+    public void A_group_at_an_earlier_feature_level_grants_the_lock_as_not_cached()
     {
         var old = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.LimitChanges));

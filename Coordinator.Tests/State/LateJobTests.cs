@@ -3,7 +3,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Which jobs an operator hears of. <see cref="JobGroup.Put"/> says that a job is due in a millisecond.</summary>
+/// <summary>
+/// Tests which jobs are reported to operators as late. <see cref="JobGroup.Put"/> registers a job that is due in one
+/// millisecond.
+/// </summary>
 public sealed class LateJobTests
 {
     private const long Patience = LateJobs.PatienceMs;
@@ -15,7 +18,7 @@ public sealed class LateJobTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void One_that_nobody_starts_is_late_after_some_minutes_if_somebody_has_it(bool once)
+    public void A_registered_job_that_no_instance_starts_becomes_late_after_the_timeout(bool once)
     {
         long session = _jobs.Create();
         _jobs.Put(session, once: once);
@@ -38,7 +41,7 @@ public sealed class LateJobTests
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
     [InlineData(RunOutcome.Lost)]
-    public void One_whose_last_run_came_to_nothing_is_late_until_another_succeeds_or_somebody_resumes_it(RunOutcome outcome)
+    public void A_job_whose_last_run_did_not_succeed_is_late_until_a_run_succeeds_or_it_is_resumed(RunOutcome outcome)
     {
         long session = _jobs.Follow();
         RunAndEnd(session, outcome);
@@ -55,7 +58,7 @@ public sealed class LateJobTests
     }
 
     [Fact]
-    public void One_that_is_tried_again_is_late_only_if_nobody_does()
+    public void A_job_with_a_pending_retry_is_late_only_if_no_instance_starts_the_retry()
     {
         const long DelayMs = 3_600_000;
         long session = _jobs.Follow();
@@ -68,7 +71,7 @@ public sealed class LateJobTests
     }
 
     [Fact]
-    public void One_that_fails_time_after_time_is_late_though_it_is_tried_again()
+    public void A_job_that_fails_repeatedly_is_late_even_though_it_is_retried()
     {
         long session = _jobs.Follow();
         RunAndEnd(session, RunOutcome.Succeeded);
@@ -89,7 +92,7 @@ public sealed class LateJobTests
     }
 
     [Fact]
-    public void One_that_runs_on_and_on_is_late_when_the_next_run_was_due_and_no_longer_once_it_has_ended()
+    public void A_long_run_makes_the_job_late_after_the_next_due_time_until_the_run_ends()
     {
         long session = _jobs.Follow();
         _jobs.Run(session, _jobs.NowMs + 1);
@@ -99,7 +102,7 @@ public sealed class LateJobTests
         _jobs.NowMs++;
         Assert.Equal(1, Late);
 
-        // What was due meanwhile may be left out.
+        // Runs that were due in the meantime can be skipped.
         _jobs.End(session, RunOutcome.Succeeded);
         _jobs.NowMs += Patience * 2;
         Assert.Equal(0, Late);

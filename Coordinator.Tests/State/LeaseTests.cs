@@ -9,7 +9,7 @@ public sealed class LeaseTests
     private readonly Group _group = new();
 
     [Fact]
-    public void A_lease_is_granted_without_a_session_under_an_id_that_is_its_token()
+    public void A_lease_is_granted_without_a_session_and_its_id_is_its_token()
     {
         CommandResult lease = Acquire("l", "job-7").Result;
 
@@ -20,7 +20,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_that_nobody_renews_ends_in_log_time_and_a_renewed_one_goes_on()
+    public void A_renewal_extends_a_lease_and_an_unrenewed_lease_expires_in_log_time()
     {
         long id = Acquire("l", "job").Result.Token;
         Assert.Equal(Outcome.Done, Renew("l", id, stamp: 4 * Group.Second).Result.Outcome);
@@ -37,7 +37,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_released_lease_is_free_and_its_id_is_no_key_to_the_next_one()
+    public void A_released_lease_is_free_and_its_id_cannot_renew_or_release_the_next_lease()
     {
         long id = Acquire("l", "job").Result.Token;
         Assert.Equal(Outcome.Released, Release("l", id).Result.Outcome);
@@ -49,7 +49,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_repeat_with_the_nonce_gets_the_same_lease_renewed_as_long_as_it_lives()
+    public void An_acquire_with_the_same_nonce_renews_the_same_lease_until_it_expires()
     {
         byte[] nonce = [.. Enumerable.Repeat((byte)7, 16)];
         long id = Acquire("l", "job", nonce).Result.Token;
@@ -65,7 +65,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void One_lease_too_many_is_refused_until_another_one_ends()
+    public void A_lease_beyond_the_limit_is_rejected_until_another_lease_ends()
     {
         var group = new Group(new StateSettings { LeasesMax = 2 });
         long first = Acquire(group, "a", "job").Result.Token;
@@ -78,7 +78,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_that_expired_keeps_everybody_out_for_its_delay()
+    public void An_expired_lease_blocks_its_name_for_the_lock_delay()
     {
         _group.Apply(new Command
         {

@@ -4,7 +4,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A lock that is held at least for a time: whoever comes to do the same later finds it taken, though it is done.</summary>
+/// <summary>
+/// Tests the minimum hold time, which keeps a lock unavailable to later callers even after the holder has finished.
+/// </summary>
 public sealed class LeastHoldTests
 {
     private const long Least = 10 * Group.Second;
@@ -19,7 +21,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void After_its_release_nobody_gets_it_before_its_time()
+    public void A_released_lock_is_not_granted_before_its_minimum_hold_ends()
     {
         _group.Acquire(_a, AtLeast("job"), stamp: Group.Second);
         _group.Release(_a, "job", stamp: 2 * Group.Second);
@@ -41,7 +43,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void So_it_is_when_its_session_ends_or_expires_or_its_maximum_is_over()
+    public void The_minimum_hold_outlasts_a_closed_session_an_expired_session_and_the_maximum_hold()
     {
         long dying = _group.Create(ttl: Group.Second);
         AcquireLock brief = AtLeast("brief");
@@ -64,7 +66,7 @@ public sealed class LeastHoldTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Nobody_else_reads_beside_its_holder_before_its_time(bool isEnteredAgain)
+    public void A_downgraded_lock_admits_no_other_readers_before_its_minimum_hold_ends(bool isEnteredAgain)
     {
         _group.Acquire(_a, AtLeast("job"), request: 1);
         if (isEnteredAgain)
@@ -93,7 +95,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void Released_after_its_time_it_is_free_at_once()
+    public void A_lock_released_after_its_minimum_hold_is_free_immediately()
     {
         _group.Acquire(_a, AtLeast("job"));
         _group.Release(_a, "job", stamp: Least);
@@ -101,7 +103,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void What_nobody_has_had_is_free_at_once()
+    public void A_grant_that_was_never_used_is_free_immediately()
     {
         _group.Acquire(_a, AtLeast("job"), request: 1);
         Group.IsCancelled(_group.Cancel(_a, target: 1, release: true), tokenGivenBack: _group.LastIndex - 1);
@@ -113,7 +115,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void An_operator_frees_it_whether_it_is_held_or_only_kept_from_everybody()
+    public void A_forced_release_ends_the_minimum_hold_of_a_held_or_released_lock()
     {
         _group.Acquire(_a, AtLeast("job"));
         Assert.Equal(ErrorCode.Ok, Force("job").Result.Error);
@@ -129,7 +131,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void Several_that_are_taken_together_are_all_kept()
+    public void The_minimum_hold_applies_to_all_locks_that_were_acquired_together()
     {
         AcquireLock both = AtLeast("a");
         both.Also.Add(new AlsoAcquire { Name = "b" });
@@ -141,7 +143,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void There_is_a_limit_to_the_names_that_are_kept_from_everybody()
+    public void The_number_of_names_blocked_by_a_minimum_hold_is_limited()
     {
         for (int i = 0; i < HoldingTable.KeptOutMax; i++)
         {
@@ -160,7 +162,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_group_below_that_level_refuses_it_as_earlier_programs_do()
+    public void A_group_below_the_required_feature_level_rejects_a_minimum_hold_like_older_versions()
     {
         Command acquire = new() { SessionId = 1, AcquireLock = AtLeast("job") };
         Assert.Equal(FeatureLevels.LeastHolds, FeatureLevels.Required(acquire));
@@ -170,7 +172,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_backup_in_which_one_is_kept_does_not_hold_back_a_restored_group_for_as_long()
+    public void A_minimum_hold_in_a_backup_does_not_extend_the_grace_period_of_a_restored_group()
     {
         _group.Acquire(_a, AtLeast("job", 3600));
         _group.Release(_a, "job");

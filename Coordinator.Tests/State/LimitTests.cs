@@ -4,11 +4,11 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Each limit of the state: reached, and one past it.</summary>
+/// <summary>Tests each limit of the replicated state at the limit and one past it.</summary>
 public sealed class LimitTests
 {
     [Fact]
-    public void One_session_too_many_is_refused_until_another_one_ends()
+    public void A_session_beyond_the_limit_is_rejected_until_another_session_ends()
     {
         var group = new Group(new StateSettings { SessionsMax = 3 });
         long[] sessions = [group.Create(), group.Create(), group.Create()];
@@ -22,7 +22,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void One_waiter_too_many_is_refused_and_the_queue_stays()
+    public void A_waiter_beyond_the_limit_is_rejected_and_the_queue_is_unchanged()
     {
         var group = new Group(new StateSettings { WaitersPerResource = 2 });
         group.Acquire(group.Create(), "x");
@@ -34,7 +34,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void Holdings_and_waits_together_are_limited_so_that_a_grant_never_exceeds_the_limit()
+    public void Grants_and_waits_share_one_limit_so_that_granting_a_wait_never_exceeds_it()
     {
         var group = new Group(new StateSettings { HoldingsPerSession = 3 });
         long a = group.Create();
@@ -56,7 +56,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void One_open_request_too_many_is_refused_until_answers_are_confirmed()
+    public void An_open_request_beyond_the_limit_is_rejected_until_responses_are_acknowledged()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = group.Create();
@@ -70,7 +70,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void With_a_full_table_waits_can_still_be_cancelled_and_the_session_ended()
+    public void A_full_request_table_still_allows_canceling_waits_and_ending_the_session()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = group.Create();
@@ -84,7 +84,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void With_a_full_table_all_that_is_held_can_be_given_back_and_a_repeat_gets_its_answer()
+    public void A_full_request_table_still_allows_releases_and_downgrades_and_stores_their_results()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = HoldAndFillTable(group, "v", "w", "x", "y");
@@ -100,13 +100,13 @@ public sealed class LimitTests
         Assert.Equal(last, group.Copy().Release(a, "y", request: 7));
         Assert.Equal(group.Snapshot(), group.Copy().Snapshot());
         Group.IsRefused(group.Acquire(a, "x", request: 8), ErrorCode.TooManyOpenRequests);
-        // Otherwise the table would grow without an end.
+        // Otherwise the table would grow without bound.
         Group.IsRefused(group.Release(a, "x", request: 9), ErrorCode.TooManyOpenRequests);
         Group.IsRefused(Downgrade(group, a, "x", request: 10), ErrorCode.TooManyOpenRequests);
     }
 
     [Fact]
-    public void Before_that_level_a_full_table_takes_no_release()
+    public void A_full_request_table_rejects_releases_at_an_earlier_feature_level()
     {
         var group = new Group(CoordinationState.Create(
             new StateSettings { OpenRequestsPerSession = 2 }, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.HoldsApart));
@@ -127,7 +127,7 @@ public sealed class LimitTests
         group.Apply(new Command { SessionId = session, RequestId = request, DowngradeLock = new DowngradeLock { Name = name } });
 
     [Fact]
-    public void A_lock_is_entered_so_often_and_no_more()
+    public void A_reentry_beyond_the_limit_is_rejected()
     {
         var group = new Group(new StateSettings { ReentriesPerHolding = 3 });
         long a = group.Create();
@@ -141,7 +141,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void The_limits_are_those_of_the_snapshot()
+    public void A_snapshot_preserves_the_limits()
     {
         Group copy = new Group(new StateSettings
         {
@@ -169,7 +169,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void The_defaults_hold_at_the_limit_and_one_past_it()
+    public void The_default_limits_accept_1024_and_reject_one_more()
     {
         var group = new Group();
         long holder = group.Create();
@@ -192,7 +192,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void A_limit_of_none_is_no_limit_to_start_with() => Assert.Throws<ArgumentException>(
+    public void A_limit_of_zero_is_rejected_when_the_state_is_created() => Assert.Throws<ArgumentException>(
         () => CoordinationState.Create(
             new StateSettings { SessionsMax = 0 }, Group.Membership(), 1, new Term(1)));
 }

@@ -18,7 +18,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_free_lock_is_granted_at_once_with_the_entry_s_index_as_token_and_floor()
+    public void A_free_lock_is_granted_immediately_with_the_entry_index_as_token_and_floor()
     {
         ApplyResult result = _group.Acquire(_a, "x");
 
@@ -28,7 +28,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_try_on_a_taken_lock_is_not_acquired_and_leaves_no_wait()
+    public void A_try_on_a_held_lock_fails_and_does_not_queue()
     {
         _group.Acquire(_a, "x");
 
@@ -40,7 +40,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Waiters_are_granted_in_the_order_of_the_log_with_rising_tokens()
+    public void Waiters_are_granted_in_log_order_with_increasing_tokens()
     {
         long first = _group.Acquire(_a, "x").Result.Token;
         Group.IsQueued(_group.Acquire(_b, "x", Group.Unbounded), _group.LastIndex);
@@ -75,7 +75,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void An_unbounded_wait_is_never_due()
+    public void An_unbounded_wait_has_no_deadline()
     {
         _group.Acquire(_a, "x");
         long due = _group.State.NextDueUs;
@@ -86,7 +86,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_wait_that_was_granted_is_no_longer_due()
+    public void A_granted_wait_does_not_time_out()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "x", wait: 5 * Group.Second);
@@ -99,7 +99,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_second_acquire_by_the_holder_is_refused_with_the_token_it_has()
+    public void A_second_acquire_by_the_holder_is_rejected_with_its_current_token()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
 
@@ -110,7 +110,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_second_wait_of_one_session_for_one_lock_is_refused_without_a_token()
+    public void A_second_wait_of_a_session_for_the_same_lock_is_rejected_without_a_token()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
@@ -126,7 +126,7 @@ public sealed class LockTests
     [Theory]
     [InlineData("x", 1)]
     [InlineData("y", 0)]
-    public void A_release_with_another_token_or_of_what_nobody_holds_is_refused(string name, long token)
+    public void A_release_with_the_wrong_token_or_of_a_free_lock_is_rejected(string name, long token)
     {
         _group.Acquire(_a, "x");
 
@@ -135,7 +135,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_release_by_another_session_is_refused_even_with_the_right_token()
+    public void A_release_by_another_session_is_rejected_even_with_the_correct_token()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
         _group.Acquire(_b, "x", Group.Unbounded);
@@ -145,7 +145,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void An_old_token_does_not_release_a_later_holding_of_the_same_session()
+    public void An_old_token_does_not_release_a_later_grant_of_the_same_session()
     {
         long old = _group.Acquire(_a, "x").Result.Token;
         _group.Release(_a, "x");
@@ -155,7 +155,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_released_lock_that_nobody_wants_is_forgotten()
+    public void A_released_lock_without_waiters_is_removed_from_the_state()
     {
         _group.Acquire(_a, "x");
         _group.Release(_a, "x");
@@ -165,7 +165,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void The_end_of_a_session_ends_its_waits_and_hands_on_what_it_held()
+    public void Ending_a_session_ends_its_waits_and_grants_its_locks_to_waiters()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_c, "y");
@@ -188,7 +188,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void What_one_session_held_is_handed_on_in_the_order_of_names_whatever_the_order_of_grants()
+    public void The_locks_of_an_ended_session_are_granted_in_name_order_regardless_of_grant_order()
     {
         foreach (string name in (string[])["m", "z", "a"])
             _group.Acquire(_a, name);
@@ -201,7 +201,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Nothing_is_granted_to_a_session_that_ends_by_the_same_stamp()
+    public void Nothing_is_granted_to_a_session_that_expires_at_the_same_timestamp_as_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         long waiter = _group.Create(ttl: 2 * Group.Second);
@@ -216,7 +216,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Nothing_is_granted_to_a_wait_that_ends_by_the_same_stamp_as_the_holder()
+    public void Nothing_is_granted_to_a_wait_that_times_out_at_the_same_timestamp_as_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -230,7 +230,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_newcomer_does_not_pass_those_who_wait_when_its_own_entry_ends_the_holder()
+    public void A_new_request_does_not_pass_waiters_when_its_own_entry_expires_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -244,7 +244,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_newcomer_takes_what_its_own_entry_freed_when_nobody_waits()
+    public void A_new_request_gets_a_lock_that_its_own_entry_freed_if_there_are_no_waiters()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -256,8 +256,8 @@ public sealed class LockTests
     [Fact]
     public void One_entry_grants_a_lock_at_most_once()
     {
-        // The stamp ends the holder, the command cancels the next in line, and is ready to give a grant back: served in
-        // between, the lock would be granted to b and then to c with the same token (rule 18).
+        // The timestamp expires the holder, and the command cancels the first waiter and releases any grant. If the
+        // queue were served between those steps, b and then c would be granted the lock with the same token (rule 18).
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);

@@ -3,7 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Which waits an operator is told of.</summary>
+/// <summary>Tests which waits are reported to operators as long or deadlocked.</summary>
 public sealed class LongWaitTests
 {
     private const long Minute = 60 * Group.Second;
@@ -14,7 +14,7 @@ public sealed class LongWaitTests
     public LongWaitTests() => (_a, _b, _c) = (_group.Create(100 * Minute), _group.Create(100 * Minute), _group.Create(100 * Minute));
 
     [Fact]
-    public void Who_has_waited_for_each_other_for_a_minute_is_in_a_deadlock_and_who_waits_for_them_is_not()
+    public void Sessions_in_a_wait_cycle_count_as_deadlocked_after_a_minute_but_their_waiters_do_not()
     {
         _group.Acquire(_a, "x", stamp: Minute);
         _group.Acquire(_b, "y");
@@ -29,7 +29,7 @@ public sealed class LongWaitTests
     }
 
     [Fact]
-    public void Readers_of_whom_one_wants_to_write_wait_for_the_others_and_not_for_themselves()
+    public void An_upgrading_reader_waits_for_the_other_readers_and_not_for_itself()
     {
         _group.Acquire(_a, Group.Shared("x"), stamp: Minute);
         _group.Acquire(_b, Group.Shared("x"));
@@ -42,7 +42,7 @@ public sealed class LongWaitTests
     }
 
     [Fact]
-    public void Of_a_semaphore_only_who_has_to_let_go_is_waited_for()
+    public void A_semaphore_waiter_depends_only_on_holders_that_must_release_for_it_to_proceed()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 2), stamp: Minute);
         _group.Acquire(_c, Group.Permits("s", 1, of: 2));
@@ -53,7 +53,7 @@ public sealed class LongWaitTests
     }
 
     [Fact]
-    public void Who_leads_one_thing_and_would_lead_the_others_waits_for_nobody()
+    public void Leaders_that_campaign_for_each_others_elections_are_not_deadlocked()
     {
         _group.Acquire(_a, Candidate("cleaner"), stamp: Minute);
         _group.Acquire(_b, Candidate("reporter"));
@@ -61,7 +61,7 @@ public sealed class LongWaitTests
         _group.Acquire(_b, Candidate("cleaner"));
         Assert.Equal(default, _group.State.FindLongWaits(90 * Minute));
 
-        // The leader waits for a lock that somebody works under for long.
+        // The leader waits for a lock that another session holds for a long time.
         _group.Acquire(_b, "x");
         _group.Acquire(_a, Concurrent("x"));
         Assert.Equal(0, _group.State.FindLongWaits(90 * Minute).Deadlocked);
@@ -70,7 +70,7 @@ public sealed class LongWaitTests
     }
 
     [Fact]
-    public void A_candidate_may_wait_for_ever()
+    public void A_waiting_candidate_is_never_reported_as_a_long_wait()
     {
         _group.Acquire(_a, Candidate(), stamp: Minute);
         _group.Acquire(_b, Candidate());

@@ -6,7 +6,9 @@ namespace Coordinator.Tests.State;
 
 internal sealed record ModelRecord(ByteString Value, string Type, long Version, long Created, long Modified, long Session, long UnixMs);
 
-/// <summary>Configuration as plainly as it can be said: the whole map is copied for each revision.</summary>
+/// <summary>
+/// A deliberately simple reference model of the configuration, which copies the whole map for each revision.
+/// </summary>
 internal sealed class NaiveConfig(StateSettings settings)
 {
     private readonly Dictionary<long, (SortedDictionary<string, ModelRecord> Map, long LogTime)> _revisions = new()
@@ -18,7 +20,7 @@ internal sealed class NaiveConfig(StateSettings settings)
 
     public long Compacted { get; private set; }
 
-    /// <summary>The time of day, as it was told last.</summary>
+    /// <summary>The latest wall clock time that the model has received.</summary>
     public long UnixMs { get; private set; }
 
     public List<ConfigOperationResult> Operations { get; } = [];
@@ -58,7 +60,7 @@ internal sealed class NaiveConfig(StateSettings settings)
         }
     }
 
-    /// <summary>What a revision did, by key: the difference between two maps.</summary>
+    /// <summary>Returns the changes of a revision by key, computed as the difference between two maps.</summary>
     public IEnumerable<(string Key, ModelRecord? Before, ModelRecord? After)> ChangesAt(long revision)
     {
         SortedDictionary<string, ModelRecord> before = At(revision - 1), after = At(revision);

@@ -3,7 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What holds and what waits, who is next, who waits for whom.</summary>
+/// <summary>The model's grants, waits, queue order and wait-for relation.</summary>
 internal sealed partial class NaiveModel
 {
     private static IEnumerable<ModelPart> PartsOf(AcquireLock acquire)
@@ -32,7 +32,7 @@ internal sealed partial class NaiveModel
 
     private bool HasRoom(ModelClaim claim, ModelPart part)
     {
-        // Also if its holder has made it shared since.
+        // The minimum hold also applies after the holder has downgraded the lock.
         if (_delays.ContainsKey((part.Kind, part.Name)) || Holders(part.Kind, part.Name).Any(h => h.Claim.LeastEnd > _logTime))
             return false;
         (ModelClaim Claim, ModelPart Part)[] others = [.. Holders(part.Kind, part.Name)
@@ -199,7 +199,7 @@ internal sealed partial class NaiveModel
             claim.Session.Requests[claim.Request] = request with { Answer = answer };
     }
 
-    /// <summary>Whether the last claim, which has just taken its place, waits for itself by way of others.</summary>
+    /// <summary>Returns whether a newly queued claim waits for its own session through other sessions.</summary>
     private bool IsDeadlock(ModelClaim claim)
     {
         ModelSession self = claim.Session!;
@@ -261,17 +261,17 @@ internal sealed partial class NaiveModel
 
         public long AskedAt { get; init; }
 
-        /// <summary>Of the acquire's own hold.</summary>
+        /// <summary>The end of the original acquire's hold.</summary>
         public long OwnEnd { get; set; }
 
-        /// <summary>The longest that any of its holds has asked for.</summary>
+        /// <summary>The longest lock delay that any of the claim's holds requested.</summary>
         public long LockDelayUs { get; set; } = asked?.LockDelayUs ?? 0;
 
         public long Token { get; set; }
 
         public long GrantedAt { get; set; }
 
-        /// <summary>Nobody else gets it before.</summary>
+        /// <summary>The end of the minimum hold, before which no other session is granted the resource.</summary>
         public long LeastEnd => GrantedAt + (asked?.AtLeastUs ?? 0);
 
         public long TokenBefore { get; set; }
@@ -294,7 +294,8 @@ internal sealed partial class NaiveModel
 
         public void SetEnd() => Due = Parts.Min(part => part.End);
 
-        /// <returns>Whether that was the last of its holds whose time was not over.</returns>
+        /// <summary>Ends one hold.</summary>
+        /// <returns>Whether no unexpired hold remains.</returns>
         public bool EndHold(ModelPart part, ModelHold hold, long logTime)
         {
             part.Holds.Remove(hold);
@@ -333,15 +334,21 @@ internal sealed partial class NaiveModel
 
         public long Floor { get; set; }
 
-        /// <summary>Each time that the session holds it: by which request, and whether it is content with a shared holding.</summary>
+        /// <summary>
+        /// The session's entries into the resource, each with its request and whether shared access is sufficient.
+        /// </summary>
         public List<ModelHold> Holds { get; } = [];
 
-        /// <summary>That of the longest hold.</summary>
+        /// <summary>The end of the longest hold.</summary>
         public long End => Holds.Select(hold => hold.Ends).DefaultIfEmpty().Max();
 
         public ModelHold? Own => Holds.Find(hold => hold.IsOwn);
 
-        /// <param name="acquire">0, or unknown: the acquire's own for a request that has one, else the latest.</param>
+        /// <summary>Finds the hold of an acquire.</summary>
+        /// <param name="acquire">
+        /// The request ID. An unknown ID selects the original acquire's hold. Zero, or a missing original hold, selects
+        /// the latest hold.
+        /// </param>
         public ModelHold HoldOf(long acquire) =>
             (acquire == 0
                 ? Holds.FindLast(hold => !hold.IsOwn && hold.Request == 0)

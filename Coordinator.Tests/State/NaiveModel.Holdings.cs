@@ -3,7 +3,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Holdings once more: claims in one list, each with what it wants of each resource.</summary>
+/// <summary>
+/// The reference model of grants, which keeps all claims in one list with their requirements for each resource.
+/// </summary>
 internal sealed partial class NaiveModel
 {
     private static readonly Answer NotAcquired = new(ErrorCode.LockNotAcquired, Outcome.NotAcquired);

@@ -3,7 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>The few fields that an answer is compared by.</summary>
+/// <summary>The fields of a command result that are compared between the model and the real state.</summary>
 internal readonly record struct Answer(
     ErrorCode Error,
     Outcome Outcome,
@@ -28,8 +28,8 @@ internal readonly record struct Answer(
 }
 
 /// <summary>
-/// The rules of the state once more, as plainly as they can be said: one list of sessions, one list of claims in the
-/// order of their entries, everything found by looking through all of it.
+/// A deliberately simple reference implementation of the state machine. It keeps one list of sessions and one list of
+/// claims in entry order, and uses linear searches.
 /// </summary>
 internal sealed partial class NaiveModel(StateSettings settings)
 {
@@ -130,7 +130,7 @@ internal sealed partial class NaiveModel(StateSettings settings)
         bool kept = command.CancelWait is null && command.EndSession is null;
         bool givesBack = GivesBack(what);
         bool isFull = kept && session.Requests.Values.Count(request => GivesBack(request.What) == givesBack) >= settings.OpenRequestsPerSession;
-        // Beyond its places only what ends something.
+        // Beyond the limit, allow only requests that actually release something.
         if (isFull && (!givesBack || (command.DowngradeLock is { } downgrade && !EndsExclusive(session, downgrade))))
             return Answer.Refused(ErrorCode.TooManyOpenRequests);
         Answer answer = InSession(session, command);

@@ -3,12 +3,14 @@ using Coordinator.Simulation.Invariants;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What docs/access.md says of each request, line by line.</summary>
+/// <summary>
+/// A line-by-line reference implementation of the permissions that docs/access.md specifies for each request.
+/// </summary>
 internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
 {
     private readonly PlainPolicy _policy = new(asked);
 
-    /// <returns>With what it has to be refused; Ok: with nothing that is about rights.</returns>
+    /// <summary>Returns the expected access error for a command, or Ok if access control must not reject it.</summary>
     public ErrorCode Of(Identity who, Command command)
     {
         if (command.SessionId != 0 && !_policy.IsOwn(things.OwnerOf(command.SessionId), who))
@@ -60,10 +62,10 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
         { CompactConfig: not null } or { PutAccessPolicy: not null } or { CreateAccessToken: not null } or { EndAccessToken: not null }
             or { EndHoldBack: not null } =>
             _policy.MaySomewhere(who, Permission.Administer),
-        // What one does with one's own.
+        // Operations on the caller's own session and grants need no permission.
         { EndSession: not null } or { ReleaseLock: not null } or { DowngradeLock: not null } or { Proclaim: not null }
             or { HandOver: not null } or { CancelWait: not null } => true,
-        _ => throw new InvalidOperationException($"{command.OperationCase} has no line here."),
+        _ => throw new InvalidOperationException($"The reference model has no rule for {command.OperationCase}."),
     };
 
     private bool May(Identity who, Query query) => query switch
@@ -84,7 +86,7 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
         { GetAccessPolicy: not null } or { ListAccessTokens: not null } or { ListAudit: not null } =>
             _policy.MaySomewhere(who, Permission.Administer),
         { ListQuotas: { } list } => list.Own || _policy.MaySomewhere(who, Permission.Administer),
-        // Of silos alone, which ask as operators.
+        // Only silos send this query, and they use the operator identity.
         { FindAccessToken: not null } => who.Operator || !asked.Enabled,
         { CheckAccess: { } check } => check.Permission switch
         {
@@ -92,7 +94,7 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
             Permission.Administer => _policy.MaySomewhere(who, Permission.Administer),
             _ => _policy.May(who, check.Permission, check.Kind, check.Kind == AccessKind.Config ? SettingsOf(check.Prefix) : check.Prefix),
         },
-        _ => throw new InvalidOperationException($"{query.QueryCase} has no line here."),
+        _ => throw new InvalidOperationException($"The reference model has no rule for {query.QueryCase}."),
     };
 
     private bool MayDo(Identity who, ConfigOperation operation) => operation switch
@@ -107,7 +109,9 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
 
     private bool MayWrite(Identity who, string prefix) => _policy.May(who, Permission.Write, AccessKind.Config, SettingsOf(prefix));
 
-    /// <summary>A release belongs to whoever its settings belong to.</summary>
+    /// <summary>
+    /// Maps a rollout's key to its settings prefix, because a rollout has the same permissions as its settings.
+    /// </summary>
     private static string SettingsOf(string name) =>
         name.StartsWith("~releases/", StringComparison.Ordinal) ? name["~releases/".Length..] : name;
 

@@ -4,7 +4,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What a membership entry makes of the group's peers (rule 1). The group begins with the voters 1, 2 and 3.</summary>
+/// <summary>
+/// Tests how membership entries change a group's peers (rule 1). The group starts with voters 1, 2 and 3.
+/// </summary>
 public sealed class PeerChangeTests
 {
     private readonly Group _group = new();
@@ -12,7 +14,7 @@ public sealed class PeerChangeTests
     private GroupMembership Now => _group.State.Membership;
 
     [Fact]
-    public void A_peer_joins_as_a_learner_with_its_storage()
+    public void Added_peer_joins_as_a_learner_with_its_storage_id()
     {
         ApplyResult result = _group.ChangePeers(Group.Add(4));
 
@@ -24,7 +26,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_learner_is_promoted_a_voter_demoted()
+    public void Learner_can_be_promoted_and_voter_can_be_demoted()
     {
         _group.ChangePeers(Group.Add(4));
         _group.ChangePeers(Group.Promote(4));
@@ -36,7 +38,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void Several_voters_change_jointly_and_whoever_left_is_listed_until_the_joint_membership_is_left()
+    public void Several_voters_change_jointly_and_a_removed_peer_stays_listed_until_joint_consensus_ends()
     {
         _group.ChangePeers(Group.Add(4));
         _group.ChangePeers(Group.Promote(4), Group.Remove(1));
@@ -52,7 +54,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_peer_id_is_used_once()
+    public void Peer_id_cannot_be_reused()
     {
         _group.ChangePeers(Group.Add(9));
         _group.ChangePeers(Group.Remove(9));
@@ -64,7 +66,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_storage_belongs_to_one_peer()
+    public void Storage_id_cannot_be_shared_by_two_peers()
     {
         _group.ChangePeers(Group.Add(4));
 
@@ -73,7 +75,7 @@ public sealed class PeerChangeTests
 
     [Theory]
     [MemberData(nameof(Repeatable))]
-    public void A_repeated_change_is_done_and_changes_nothing(PeerChange[] changes)
+    public void Repeated_peer_change_succeeds_and_changes_nothing(PeerChange[] changes)
     {
         _group.ChangePeers(Group.Add(4));
         _group.ChangePeers(changes);
@@ -97,7 +99,7 @@ public sealed class PeerChangeTests
     };
 
     [Fact]
-    public void No_second_change_while_the_membership_is_joint()
+    public void Second_peer_change_is_rejected_during_joint_consensus()
     {
         _group.ChangePeers(Group.Add(4, voter: true), Group.Remove(1));
 
@@ -105,7 +107,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void The_last_voter_stays()
+    public void Removing_all_voters_is_rejected()
     {
         ApplyResult refused = _group.ChangePeers(Group.Remove(1), Group.Remove(2), Group.Remove(3));
 
@@ -114,7 +116,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void Who_is_not_there_cannot_change()
+    public void Changing_an_unknown_peer_is_rejected()
     {
         Group.IsRefused(_group.ChangePeers(Group.Promote(4)), ErrorCode.PeerNotFound);
         Group.IsRefused(_group.ChangePeers(Group.Demote(4)), ErrorCode.PeerNotFound);
@@ -122,7 +124,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_change_of_peers_in_an_ordinary_entry_is_refused()
+    public void Peer_change_in_a_normal_entry_is_rejected()
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { Group.Remove(1) } } };
 
@@ -131,7 +133,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void Leaving_a_membership_that_is_not_joint_does_nothing()
+    public void Leaving_joint_consensus_does_nothing_if_the_membership_is_not_joint()
     {
         _group.LeaveJoint();
 
@@ -140,7 +142,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void The_hash_tells_memberships_apart()
+    public void State_hash_differs_between_different_memberships()
     {
         var other = new Group();
         _group.ChangePeers(Group.Add(4));
@@ -150,7 +152,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void A_blank_state_survives_its_snapshot()
+    public void Blank_state_round_trips_through_a_snapshot()
     {
         var blank = new Group(CoordinationState.CreateBlank(Guid.NewGuid(), 3));
 

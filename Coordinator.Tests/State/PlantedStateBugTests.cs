@@ -4,8 +4,8 @@ using Xunit.Sdk;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// The property tests of the state notice the bugs that are planted for them. These run after all other tests: they load the tests' assembly once more,
-/// and an Orleans silo that starts in this process afterwards finds each type twice.
+/// Verifies that the state's property tests detect their planted bugs. These tests run last because they load the test
+/// assembly a second time, after which an Orleans silo in this process would find each type twice.
 /// </summary>
 [Trait("Category", "Long")]
 [Collection(Name)]
@@ -20,29 +20,30 @@ public sealed class PlantedStateBugTests
     [InlineData("history left out of the snapshot")]
     [InlineData("a roll-back that keeps new keys")]
     [InlineData("the first branch done for the second")]
-    public void One_of_the_state_is_noticed(string name) => AssertNoticed(name, CheckState);
+    public void Planted_state_bug_is_detected(string name) => AssertNoticed(name, CheckState);
 
     [Theory]
     [InlineData("rights that nobody checks")]
     [InlineData("a right that covers all names")]
     [InlineData("a right to the first of several")]
     [InlineData("a watch outlives the right to it")]
-    public void One_of_rights_is_noticed(string name) => AssertNoticed(name, AccessPropertyTests.CheckAlone);
+    public void Planted_access_control_bug_is_detected(string name) => AssertNoticed(name, AccessPropertyTests.CheckAlone);
 
     [Theory]
     [InlineData("a quota that nobody checks")]
     [InlineData("what a quota counts drifts")]
-    public void One_of_quotas_is_noticed(string name) => AssertNoticed(name, CheckQuotas);
+    public void Planted_quota_bug_is_detected(string name) => AssertNoticed(name, CheckQuotas);
 
     private static void CheckState() => StatePropertyTests.Check(1);
 
     private static void CheckQuotas() => QuotaPropertyTests.Check();
 
+    /// <summary>Asserts that the check fails with the bug planted.</summary>
     /// <param name="check">A static method.</param>
     private static void AssertNoticed(string name, Action check)
     {
         Action planted = PlantedProgram.With(PlantedBugs.Named(name)).Its(check);
-        // By a comparison, not by breaking.
+        // The check must fail on an assertion, not with an unrelated exception.
         Assert.IsAssignableFrom<XunitException>(Assert.Throws<XunitException>(planted).InnerException);
     }
 }

@@ -3,13 +3,15 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A change of the access policy is one entry: as long as it is applied, the group does nothing else.</summary>
+/// <summary>
+/// Tests the cost of an access policy change, which is a single entry that blocks the group while it is applied.
+/// </summary>
 public sealed class PolicyCostTests
 {
     private const int People = 50_000;
 
     [Fact]
-    public void A_policy_that_names_thousands_is_applied_at_once_for_thousands_of_sessions()
+    public void Policy_with_thousands_of_identities_is_applied_quickly_with_thousands_of_sessions()
     {
         var group = new Group();
         var policy = new AccessPolicy
@@ -40,7 +42,7 @@ public sealed class PolicyCostTests
         });
 
         Assert.Equal(2 * People, group.State.SessionCount);
-        Assert.True(spent < TimeSpan.FromSeconds(3), $"It took {spent.TotalSeconds:f1} s of the processor.");
+        Assert.True(spent < TimeSpan.FromSeconds(3), $"The operation used {spent.TotalSeconds:f1} s of CPU time.");
     }
 
     private static Command CreateSession(string name) => new()

@@ -8,7 +8,7 @@ public sealed class QueryTests
     private readonly Group _group = new();
 
     [Fact]
-    public void Every_answer_says_what_it_reflects()
+    public void Query_response_includes_the_position_that_it_reflects()
     {
         _group.Put("a", "1");
 
@@ -18,7 +18,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void A_lock_shows_who_holds_it_who_waits_and_since_when()
+    public void Lock_query_returns_holders_and_waiters_with_their_durations()
     {
         long a = _group.Create(ttl: 60 * Group.Second, metadata: "host-1", stamp: 1 * Group.Second);
         long b = _group.Create(ttl: 60 * Group.Second);
@@ -44,7 +44,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Of_more_holders_than_fit_an_answer_the_first_are_told_and_whoever_asks_and_how_many_there_are_besides()
+    public void Truncated_holder_list_has_the_first_holders_the_callers_grants_and_the_number_omitted()
     {
         string words = new('w', Limits.LabelBytesMax);
         long[] sessions = [.. Enumerable.Range(0, 4).Select(_ => _group.Create(ttl: 60 * Group.Second, metadata: words))];
@@ -90,7 +90,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Of_more_waiters_than_fit_an_answer_the_first_are_told_and_the_one_that_is_asked_for()
+    public void Truncated_waiter_list_has_the_first_waiters_and_the_requested_waiter()
     {
         string words = new('w', Limits.LabelBytesMax);
         long session = 0;
@@ -118,7 +118,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void A_session_shows_what_it_holds_by_name_and_how_long_it_has_left()
+    public void Session_query_returns_its_lock_names_and_remaining_time()
     {
         long a = _group.Create(ttl: 60 * Group.Second, metadata: "host-1", stamp: 1 * Group.Second);
         long b = _group.Create(ttl: 60 * Group.Second);
@@ -136,7 +136,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void A_session_shows_all_that_it_holds_of_every_kind_and_what_is_asked_back()
+    public void Session_query_returns_grants_of_every_kind_and_their_release_requests()
     {
         long session = _group.Create();
         _group.Acquire(session, Group.Permits("s", 2, of: 5));
@@ -186,7 +186,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void What_is_not_there_or_makes_no_sense_is_refused_by_name()
+    public void Query_for_a_missing_or_invalid_target_is_rejected_with_a_specific_error_code()
     {
         Refused(ErrorCode.LockNotFound, new Query { GetLock = new GetLock { Name = "x" } });
         Refused(ErrorCode.KeyNotFound, new Query { GetConfig = new GetConfig { Key = "x" } });

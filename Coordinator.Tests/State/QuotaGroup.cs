@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A group in which everybody may do everything, as far as the quotas go that a test sets.</summary>
+/// <summary>
+/// A group in which every caller has all permissions and is limited only by the quotas that a test sets.
+/// </summary>
 internal sealed class QuotaGroup
 {
     public static readonly Identity Operator = new() { Name = "operator", Operator = true };
@@ -15,7 +17,7 @@ internal sealed class QuotaGroup
 
     public CoordinationState State => Log.State;
 
-    /// <summary>Goes on with what a snapshot has.</summary>
+    /// <summary>Replaces the state with a copy that is restored from its snapshot.</summary>
     public void Reload() => Log = Log.Copy();
 
     public void Set(params AccessQuota[] quotas) => Set(enabled: true, quotas);

@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Random quotas and commands against the plainest count there is: of all that the state has, after each command. What was done has
-/// taken nobody above his quota, and what was refused would have, as a copy without quotas shows.
+/// Checks random quotas and commands against a full recount of the state after each command. An accepted command must
+/// not exceed a quota. A rejected command must exceed one when it is applied to a copy without quotas.
 /// </summary>
 public sealed class QuotaPropertyTests
 {
@@ -19,13 +19,13 @@ public sealed class QuotaPropertyTests
     private static readonly Identity[] Users = [new() { Name = "user-0", Groups = { "group" } }, new() { Name = "user-1" }, new(), QuotaGroup.Operator];
 
     [Fact]
-    public void Nothing_exceeds_a_quota_and_nothing_is_refused_that_would_not()
+    public void Commands_are_rejected_exactly_when_they_would_exceed_a_quota()
     {
         int refused = Check();
-        Assert.True(refused == 9 || !TestSeeds.AreAll, $"Only {refused} kinds of quotas have refused anything.");
+        Assert.True(refused == 9 || !TestSeeds.AreAll, $"Only {refused} kinds of quota rejected a command.");
     }
 
-    /// <summary>How many kinds of quotas have refused something.</summary>
+    /// <summary>Runs the property test and returns the number of quota kinds that rejected a command.</summary>
     internal static int Check()
     {
         var refused = new HashSet<(QuotaKind, bool)>();
@@ -169,7 +169,7 @@ public sealed class QuotaPropertyTests
         private Command Draw(Identity who)
         {
             (long session, Identity owner) = _sessions.Count == 0 ? (0, who) : Pick(_sessions);
-            // In another one's session little would come of it.
+            // A command in another identity's session would usually just be rejected.
             if (!owner.Equals(who) || _random.Next(6) == 0)
                 session = 0;
             return _random.Next(session == 0 ? 6 : 14) switch

@@ -5,7 +5,7 @@ using static Coordinator.Tests.State.QuotaGroup;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What one tenant may keep, sentence by sentence.</summary>
+/// <summary>Tests the per-tenant quotas, one documented rule at a time.</summary>
 public sealed class QuotaTests
 {
     private const long Wait = Group.Unbounded;
@@ -16,7 +16,7 @@ public sealed class QuotaTests
     private readonly QuotaGroup _group = new();
 
     [Fact]
-    public void Each_has_his_own_quota_and_the_most_particular_one_counts()
+    public void Each_identity_has_its_own_quota_and_the_most_specific_definition_applies()
     {
         _group.Set(
             Everybody(QuotaKind.Sessions, 1),
@@ -24,7 +24,7 @@ public sealed class QuotaTests
             Of("batch", QuotaKind.Keys, 0));
 
         Assert.Equal([true, true, false], Sessions(Shop));
-        // What his own quota says nothing of, everybody's does.
+        // The default quota applies to kinds that the identity's own quota does not limit.
         Assert.Equal([true, false, false], Sessions(Batch));
         Assert.Equal([true, true, true], Sessions(Operator));
 
@@ -32,7 +32,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_refusal_says_which_quota_its_limit_and_whose_it_is_and_so_does_its_repeat()
+    public void Rejection_and_its_retry_report_the_quota_kind_limit_and_scope()
     {
         _group.Set(Prefix("shop/", QuotaKind.Keys, 1));
         long session = _group.Session(Shop);
@@ -51,7 +51,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_job_counts_for_whoever_has_put_it_first_until_it_is_removed()
+    public void Job_is_charged_to_the_identity_that_created_it_until_it_is_removed()
     {
         _group.Set(Everybody(QuotaKind.Jobs, 1), Prefix("nightly/", QuotaKind.Jobs, 2));
         long shop = _group.Session(Shop), batch = _group.Session(Batch), boss = _group.Session(Operator);
@@ -77,7 +77,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Whoever_waits_has_his_holding_reserved_so_that_no_grant_exceeds_a_quota()
+    public void Waiting_acquire_reserves_quota_so_that_a_later_grant_cannot_exceed_it()
     {
         _group.Set(Of("shop", QuotaKind.Holdings, 2), Of("batch", QuotaKind.Waiters, 1));
         long shop = _group.Session(Shop), batch = _group.Session(Batch);
@@ -88,7 +88,7 @@ public sealed class QuotaTests
         Assert.Equal(ErrorCode.Ok, _group.Acquire(Shop, shop, "a", Wait));
         Assert.Equal(ErrorCode.Ok, _group.Acquire(Shop, shop, "b", Wait));
         Assert.Equal(ErrorCode.QuotaExceeded, _group.Acquire(Shop, shop, "c"));
-        // What is taken could not be had in any case.
+        // A lock that is already held reports LockNotAcquired regardless of the quota.
         Assert.Equal(ErrorCode.LockNotAcquired, _group.Acquire(Shop, shop, "d"));
         _group.Apply(Batch, new Command { SessionId = batch, EndSession = new EndSession() });
 
@@ -99,7 +99,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Nobody_loses_what_he_has_by_a_quota_nor_the_way_to_keep_it_or_to_give_it_back()
+    public void Lowered_quota_does_not_revoke_existing_resources_or_block_renewals_and_releases()
     {
         _group.Set();
         long session = _group.Session(Shop);
@@ -119,7 +119,7 @@ public sealed class QuotaTests
         Assert.Equal(ErrorCode.Ok, _group.Apply(Shop, new Command { RenewLease = new RenewLease { Name = "l", LeaseId = lease } }).Result.Error);
         Assert.Equal(ErrorCode.Ok, _group.Apply(Shop, new Command { ReleaseLease = new ReleaseLease { Name = "l", LeaseId = lease } }).Result.Error);
         Assert.Equal(ErrorCode.Ok, _group.Apply(Shop, new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = "a" } }).Result.Error);
-        // There is more than there may be: it may shrink, and not grow.
+        // Usage is above the quota, so it can shrink but not grow.
         Assert.Equal(ErrorCode.QuotaExceeded, _group.Put(Shop, "k", "longer"));
         Assert.Equal(ErrorCode.Ok, _group.Put(Shop, "k", "less"));
         Assert.Equal(ErrorCode.Ok, _group.Delete(Shop, "k"));
@@ -127,7 +127,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_key_counts_for_whoever_has_put_it_last_and_what_was_there_before_for_nobody()
+    public void Key_is_charged_to_its_last_writer_and_a_key_from_before_the_policy_is_not_charged()
     {
         _group.Put(new Identity(), "old");
         _group.Set(Everybody(QuotaKind.Keys, 1));
@@ -142,7 +142,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_transaction_or_a_roll_back_that_would_exceed_a_quota_does_nothing()
+    public void Transaction_or_rollback_that_would_exceed_a_quota_changes_nothing()
     {
         _group.Set();
         _group.Put(Shop, "a/1");
@@ -171,7 +171,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_policy_that_is_switched_off_counts_and_refuses_nobody()
+    public void Disabled_policy_tracks_usage_but_rejects_nothing()
     {
         _group.Set(enabled: false, Everybody(QuotaKind.Keys, 0));
 
@@ -183,7 +183,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void An_operator_is_told_of_all_page_by_page_and_others_of_what_concerns_them()
+    public void Operator_lists_all_quota_usage_in_pages_and_other_callers_see_only_their_own()
     {
         _group.Set(Prefix("", QuotaKind.Keys, 9), Everybody(QuotaKind.Keys, 5));
         foreach (string name in new[] { "c", "a", "b", "" })
@@ -205,7 +205,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_restored_group_counts_what_it_has()
+    public void Restored_group_recomputes_its_quota_usage()
     {
         _group.Set(Everybody(QuotaKind.Keys, 1));
         _group.Put(Shop, "a");

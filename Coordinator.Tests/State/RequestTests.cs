@@ -16,7 +16,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_repeated_request_gets_its_result_again_and_is_not_executed_again()
+    public void Repeated_request_returns_the_stored_result_and_is_not_executed_again()
     {
         ApplyResult first = _group.Put("k", "1", _a, request: 1);
         _group.Put("k", "2");
@@ -29,7 +29,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_repeated_acquire_gets_the_same_token_even_after_its_release()
+    public void Repeated_acquire_returns_the_same_token_even_after_the_release()
     {
         long token = _group.Acquire(_a, "x", request: 1).Result.Token;
         _group.Release(_a, "x", request: 2);
@@ -39,7 +39,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_repeated_refusal_is_the_same_refusal_though_the_state_has_changed()
+    public void Repeat_of_a_rejected_request_is_rejected_the_same_way_although_the_state_has_changed()
     {
         _group.Acquire(_b, "x");
         Group.IsRefused(_group.Acquire(_a, "x", request: 1), ErrorCode.LockNotAcquired);
@@ -52,7 +52,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_repeated_queued_acquire_keeps_its_place_and_names_the_first_entry()
+    public void Repeated_queued_acquire_keeps_its_position_and_returns_the_original_entry_index()
     {
         _group.Acquire(_b, "x");
         _group.Acquire(_a, "x", Group.Unbounded, request: 1);
@@ -68,7 +68,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_repeated_acquire_whose_own_entry_ends_the_holder_is_answered_with_the_grant()
+    public void Repeated_acquire_whose_entry_expires_the_holder_returns_the_grant()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -82,7 +82,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_bounded_wait_that_ended_is_stored_as_not_acquired()
+    public void Wait_that_timed_out_is_stored_as_not_acquired()
     {
         _group.Acquire(_b, "x");
         _group.Acquire(_a, "x", 1 * Group.Second, request: 1);
@@ -93,7 +93,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_request_id_below_answered_below_is_refused_and_never_executed()
+    public void Request_id_below_AnsweredBelow_is_rejected_and_not_executed()
     {
         _group.Put("k", "1", _a, request: 1);
         _group.Put("k", "2", _a, request: 2, answered: 2);
@@ -103,7 +103,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Answered_below_never_goes_back()
+    public void AnsweredBelow_never_decreases()
     {
         _group.Put("k", "1", _a, request: 5, answered: 5);
         _group.Put("k", "2", _a, request: 6, answered: 1);
@@ -112,14 +112,14 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void An_answered_below_above_the_request_itself_makes_that_request_stale()
+    public void Request_whose_AnsweredBelow_exceeds_its_own_id_is_stale()
     {
         Group.IsRefused(_group.Put("k", "1", _a, request: 1, answered: 2), ErrorCode.RequestIdStale);
         Assert.Equal(0, _group.State.Revision);
     }
 
     [Fact]
-    public void Request_ids_may_arrive_out_of_order()
+    public void Request_ids_can_arrive_out_of_order()
     {
         foreach (long request in (long[])[7, 3, 5, 9, 1, 8])
             _group.Put($"k{request}", "v", _a, request);
@@ -131,7 +131,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_request_id_used_again_for_another_operation_or_name_is_refused()
+    public void Request_id_reused_for_another_operation_or_name_is_rejected()
     {
         _group.Put("k", "1", _a, request: 1);
 
@@ -143,7 +143,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Request_ids_of_two_sessions_have_nothing_to_do_with_each_other()
+    public void Request_ids_of_different_sessions_are_independent()
     {
         _group.Put("k", "1", _a, request: 1);
 
@@ -151,7 +151,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Without_a_request_id_every_entry_is_executed()
+    public void Commands_without_a_request_id_are_not_deduplicated()
     {
         _group.Put("k", "1", _a);
         _group.Put("k", "1", _a);
@@ -160,7 +160,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_request_in_an_ended_session_is_refused_and_never_executed()
+    public void Request_in_an_ended_session_is_rejected_and_not_executed()
     {
         _group.Put("k", "1", _a, request: 1);
         _group.End(_a);
@@ -171,7 +171,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_malformed_request_is_refused_and_leaves_no_trace()
+    public void Malformed_request_is_rejected_and_does_not_change_the_state()
     {
         byte[] before = _group.SnapshotContents();
 
@@ -186,7 +186,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void A_stored_result_is_found_without_applying_the_command_again()
+    public void Stored_result_can_be_read_without_applying_the_command_again()
     {
         Command acquire = Group.AcquireCommand(_a, "x", Group.Unbounded, request: 1);
         Assert.False(_group.State.TryGetStoredResult(acquire, out _));
@@ -202,7 +202,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void No_stored_result_is_found_for_another_operation_an_ended_session_or_no_request_id()
+    public void No_stored_result_is_found_for_another_operation_an_ended_session_or_a_missing_request_id()
     {
         _group.Acquire(_a, "x", request: 1);
 

@@ -5,14 +5,14 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What a restored group keeps, what it ends, and when it grants again (rule 19).</summary>
+/// <summary>Tests what a restored group keeps, what it discards and when it grants locks again (rule 19).</summary>
 public sealed class RestoredStateTests
 {
     private const long Start = 1_000_000;
     private const long HoldBack = 60 * Group.Second;
 
     [Fact]
-    public void It_keeps_configuration_and_ends_everything_else()
+    public void Restore_keeps_the_configuration_and_ends_all_sessions_grants_and_waits()
     {
         Group before = Lively(out long session);
         Group after = Restore(before);
@@ -24,27 +24,27 @@ public sealed class RestoredStateTests
         Assert.Equal((Start, Start, Start), (after.State.AppliedIndex, after.State.Revision, contents.CompactedRevision));
         Assert.Equal(before.State.LogTimeUs, after.State.LogTimeUs);
         Group.IsRefused(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
-        // What was forced stays on record.
+        // The log of forced releases is kept.
         Assert.Single(after.State.Query(new Query { ListForcedReleases = new ListForcedReleases() }).ForcedReleases);
-        // And the group that was saved is what it was.
+        // The source group is unchanged.
         Assert.Equal(session, before.HolderOf("lock"));
     }
 
     [Fact]
-    public void All_before_is_compacted_and_the_next_revision_is_above_it()
+    public void Restore_compacts_all_history_and_continues_with_a_higher_revision()
     {
         Group before = Lively(out _);
         Group after = Restore(before);
         long seen = before.State.Revision;
 
         Assert.Equal(ErrorCode.Compacted, after.State.Query(new Query { GetConfig = new GetConfig { Key = "colour", Revision = seen } }).Error);
-        // So does whoever watches from where it had come to.
+        // A watch that resumes from its old position also gets Compacted.
         Assert.Equal(ErrorCode.Compacted, after.State.ReadEvents("colour", isPrefix: false, seen + 1, bytesMax: 1000).Error);
         Assert.Equal(Start + 1, after.Put("colour", "red").Result.Revision);
     }
 
     [Fact]
-    public void Nothing_of_any_kind_is_granted_while_grants_are_held_back_and_a_try_is_told_why()
+    public void Acquires_of_every_kind_are_rejected_with_GrantsHeldBack_during_the_grace_period()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -58,7 +58,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Who_waits_is_granted_in_order_when_it_ends_with_tokens_above_all_before()
+    public void Waiters_are_granted_in_order_after_the_grace_period_with_tokens_above_all_earlier_ones()
     {
         Group before = Lively(out _);
         long highest = before.LastIndex;
@@ -83,7 +83,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Who_waits_is_granted_at_once_when_an_operator_ends_it()
+    public void Waiter_is_granted_immediately_when_an_operator_ends_the_grace_period()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -99,7 +99,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void A_wait_that_ends_before_is_told_why_it_got_nothing()
+    public void Wait_that_times_out_during_the_grace_period_fails_with_GrantsHeldBack()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -112,7 +112,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void A_replica_that_begins_with_a_snapshot_of_meanwhile_holds_back_as_long()
+    public void Replica_started_from_a_snapshot_taken_in_the_grace_period_ends_it_at_the_same_time()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -132,7 +132,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void A_snapshot_with_a_holder_while_grants_are_held_back_is_refused()
+    public void Snapshot_with_a_holder_during_the_grace_period_is_rejected()
     {
         Group group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
@@ -141,14 +141,15 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void A_group_of_an_older_level_writes_snapshots_that_older_programs_read()
+    public void Group_at_an_older_feature_level_writes_snapshots_that_older_versions_can_read()
     {
         int Length(int level) => new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level)).Snapshot().Length;
 
         Assert.Equal(Length(FeatureLevels.First), Length(FeatureLevels.StateHashInLog));
         Assert.Equal(Length(FeatureLevels.StateHashInLog) + sizeof(long), Length(FeatureLevels.GrantsHeldBack));
-        // A restored one is of the level that knows it, whatever the one before was (rule 25).
+        // A restored group is at least at the level that supports the grace period, regardless of the source's level
+        // (rule 25).
         var old = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.First));
         Assert.Equal(FeatureLevels.GrantsHeldBack, Restore(old).State.FeatureLevel);
@@ -157,7 +158,7 @@ public sealed class RestoredStateTests
     [Theory]
     [InlineData(0)]
     [InlineData(long.MaxValue)]
-    public void It_begins_above_all_before_and_with_room_above(long start)
+    public void Restore_rejects_a_start_index_that_is_not_above_the_backup_or_leaves_no_headroom(long start)
     {
         Group before = Lively(out _);
         Assert.Throws<ArgumentOutOfRangeException>(
@@ -165,11 +166,12 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void The_longest_hold_is_the_longest_life_of_a_holder_and_what_follows_its_death()
+    public void Longest_hold_is_the_longest_holder_ttl_plus_its_lock_delay()
     {
         Group group = Lively(out _);
         Assert.Equal((30 + 7) * Group.Second, StateContents.Of(group.State).LongestHoldUs);
-        // What a group that was restored holds back still is held by the holders of the one before.
+        // A restored group's remaining grace period counts as a hold, because the earlier cluster's holders may still
+        // be running.
         Assert.Equal(HoldBack, StateContents.Of(Restore(group).State).LongestHoldUs);
     }
 
@@ -186,7 +188,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void A_state_that_keeps_its_history_continues_the_revisions_and_reports_the_end_of_bound_keys()
+    public void Restore_with_history_continues_the_revisions_and_records_the_deletion_of_bound_keys()
     {
         Group before = Lively(out _);
         long last = before.State.Revision;

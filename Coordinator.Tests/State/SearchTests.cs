@@ -3,13 +3,15 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What is held, of all kinds, and keys are found by a part of a name, in answers that cost a bounded number of looks.</summary>
+/// <summary>
+/// Tests the search for grants and keys by part of a name, in which each response examines a limited number of items.
+/// </summary>
 public sealed class SearchTests
 {
     private readonly Group _group = new();
 
     [Fact]
-    public void All_kinds_are_found_by_name_whatever_the_size_of_the_pages()
+    public void Search_finds_all_kinds_by_name_with_any_page_size()
     {
         long session = _group.Create(metadata: "Worker-7");
         string[] names = ["a", "a/b", "a/c", "b", "b/a", "c"];
@@ -30,7 +32,7 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void Holdings_are_found_by_what_holders_and_waiters_say_of_themselves()
+    public void Search_finds_grants_by_the_labels_and_session_metadata_of_holders_and_waiters()
     {
         long holder = _group.Create(metadata: "Worker-7"), waiter = _group.Create(metadata: "api-1");
         _group.Acquire(holder, new AcquireLock { Name = "x", Label = "Nightly run" });
@@ -52,7 +54,7 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void A_search_among_many_names_stops_on_its_way_and_goes_on_from_there()
+    public void Search_over_many_names_stops_at_its_limit_and_resumes_from_the_cursor()
     {
         for (int i = 0; i <= HoldingSearch.LooksMax; i++)
             _group.Put($"k/{i:00000}", "");
@@ -65,7 +67,7 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void A_folder_of_keys_shows_each_folder_in_it_once()
+    public void Folder_listing_returns_each_subfolder_once()
     {
         foreach (string key in new[] { "a", "a-b", "a/x/1", "a/x/2", "a/y", "a/z/1", "a0", "b/1" })
             _group.Put(key, "");

@@ -16,7 +16,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void Permits_are_granted_up_to_the_limit_and_one_more_is_refused()
+    public void Permits_are_granted_up_to_the_limit_and_one_more_is_rejected()
     {
         long first = _group.Acquire(_a, Group.Permits("s", 2, of: 3)).Result.Token;
         CommandResult second = _group.Acquire(_b, Group.Permits("s", 1, of: 3)).Result;
@@ -26,7 +26,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void A_small_request_never_jumps_a_large_one()
+    public void Small_request_does_not_overtake_a_larger_waiting_request()
     {
         _group.Acquire(_a, Group.Permits("s", 2, of: 3));
         _group.Acquire(_b, Group.Permits("s", 3, of: 3, Group.Unbounded));
@@ -41,7 +41,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void Another_limit_is_refused_while_anyone_holds_or_waits_and_taken_afterwards()
+    public void Different_limit_is_rejected_while_the_semaphore_is_in_use_and_accepted_afterward()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 3));
         Group.IsRefused(_group.Acquire(_b, Group.Permits("s", 1, of: 4)), ErrorCode.LimitMismatch);
@@ -52,7 +52,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void One_session_holds_several_times_and_says_which_it_releases_if_they_differ()
+    public void Session_with_several_different_grants_must_specify_which_to_release()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 4));
         _group.Acquire(_a, Group.Permits("s", 2, of: 4));
@@ -64,7 +64,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void Each_kind_has_its_own_name_space()
+    public void Each_kind_of_grant_has_its_own_namespace()
     {
         _group.Acquire(_a, "n");
 
@@ -81,15 +81,15 @@ public sealed class SemaphoreTests
     [InlineData(2, 1)]
     [InlineData(1, Limits.PermitsMax + 1)]
     [InlineData(-1, -1)]
-    public void Permits_that_cannot_be_are_refused_by_name(int permits, int limit) =>
+    public void Invalid_permit_counts_are_rejected_with_InvalidPermits(int permits, int limit) =>
         Group.IsRefused(_group.Acquire(_a, Group.Permits("s", permits, limit)), ErrorCode.InvalidPermits);
 
     [Fact]
-    public void The_most_permits_are_granted() => Group.IsGranted(
+    public void Maximum_number_of_permits_can_be_granted() => Group.IsGranted(
         _group.Acquire(_a, Group.Permits("s", Limits.PermitsMax, Limits.PermitsMax)), _group.LastIndex);
 
     [Fact]
-    public void A_higher_limit_lets_in_who_waits()
+    public void Raising_the_limit_grants_waiting_requests()
     {
         _group.Acquire(_a, Group.Permits("s", 2, of: 2));
         _group.Acquire(_b, Group.Permits("s", 1, of: 2, Group.Unbounded));
@@ -103,7 +103,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void A_lower_limit_takes_nobodys_permits_and_ends_waits_for_more_than_there_are()
+    public void Lowering_the_limit_keeps_held_permits_and_fails_waits_that_exceed_the_new_limit()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 4));
         _group.Acquire(_a, Group.Permits("s", 3, of: 4));
@@ -121,7 +121,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void The_limit_of_what_nobody_uses_is_left_to_the_next_who_does() =>
+    public void Setting_the_limit_of_an_unused_semaphore_is_rejected() =>
         Group.IsRefused(SetLimit(2), ErrorCode.LockNotFound);
 
     private ApplyResult SetLimit(int limit) =>

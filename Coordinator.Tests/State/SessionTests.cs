@@ -11,7 +11,7 @@ public sealed class SessionTests
     private readonly Group _group = new();
 
     [Fact]
-    public void A_session_id_is_the_index_of_the_entry_that_created_it()
+    public void Session_id_is_the_index_of_the_entry_that_created_it()
     {
         _group.Apply(null);
 
@@ -26,7 +26,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_session_ends_at_its_deadline_in_log_time_and_not_before()
+    public void Session_expires_exactly_at_its_deadline_in_log_time()
     {
         long session = _group.Create(ttl: 10 * Group.Second, stamp: 5 * Group.Second);
         Assert.Equal(15 * Group.Second, _group.State.NextDueUs);
@@ -41,7 +41,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Log_time_never_goes_back()
+    public void Log_time_never_decreases()
     {
         _group.Advance(20);
         _group.Advance(10);
@@ -50,7 +50,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void An_entry_without_a_stamp_leaves_log_time_and_makes_nothing_due()
+    public void Entry_without_a_timestamp_does_not_advance_log_time_or_expire_anything()
     {
         long session = _group.Create(stamp: 7);
 
@@ -62,7 +62,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_keep_alive_extends_the_deadline_from_its_own_time()
+    public void Keep_alive_extends_the_deadline_from_its_own_time()
     {
         long session = _group.Create(ttl: 10 * Group.Second);
 
@@ -73,7 +73,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void An_older_keep_alive_does_not_shorten_a_deadline()
+    public void Older_keep_alive_does_not_shorten_the_deadline()
     {
         long session = _group.Create(ttl: 10 * Group.Second);
         _group.KeepAlive(4 * Group.Second, session);
@@ -84,7 +84,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_keep_alive_that_waited_through_a_pause_wins_over_the_expiry_of_that_pause()
+    public void Keep_alive_queued_during_a_pause_prevents_expiry_by_that_pause()
     {
         long session = _group.Create(ttl: 1 * Group.Second);
 
@@ -95,7 +95,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_keep_alive_ignores_sessions_that_have_ended()
+    public void Keep_alive_ignores_sessions_that_have_ended()
     {
         long ended = _group.Create();
         _group.End(ended);
@@ -109,7 +109,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_stamp_ends_a_session_before_the_command_beside_it_can_use_it()
+    public void Timestamp_expires_a_session_before_the_command_in_the_same_entry_can_use_it()
     {
         long session = _group.Create(ttl: 1 * Group.Second);
 
@@ -120,7 +120,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_repeated_create_with_the_nonce_of_a_live_session_gives_that_session()
+    public void Repeated_create_with_the_nonce_of_a_live_session_returns_that_session()
     {
         long session = _group.Create(nonce: Nonce);
 
@@ -129,7 +129,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void A_repeated_create_is_a_sign_of_life()
+    public void Repeated_create_extends_the_session_like_a_keep_alive()
     {
         long session = _group.Create(ttl: 10 * Group.Second, nonce: Nonce);
 
@@ -140,7 +140,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void The_nonce_of_an_ended_session_gives_a_new_one()
+    public void Create_with_the_nonce_of_an_ended_session_returns_a_new_session()
     {
         long first = _group.Create(nonce: Nonce);
         _group.End(first);
@@ -151,10 +151,10 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Sessions_without_a_nonce_are_never_the_same() => Assert.NotEqual(_group.Create(), _group.Create());
+    public void Creates_without_a_nonce_always_return_different_sessions() => Assert.NotEqual(_group.Create(), _group.Create());
 
     [Fact]
-    public void Ending_a_session_tells_why_and_a_repeat_finds_none()
+    public void Ending_a_session_reports_the_reason_and_a_repeat_returns_SessionNotFound()
     {
         long session = _group.Create();
 
@@ -167,7 +167,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Everything_due_ends_in_the_order_of_time_then_id()
+    public void Due_sessions_expire_in_order_of_deadline_and_then_id()
     {
         long late = _group.Create(ttl: 3 * Group.Second);
         long first = _group.Create(ttl: 1 * Group.Second);
@@ -179,7 +179,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Keeping_sessions_alive_forever_costs_no_memory()
+    public void Keep_alives_do_not_grow_the_state()
     {
         long[] sessions = [_group.Create(), _group.Create(), _group.Create()];
         int bytes = _group.Snapshot().Length;
@@ -196,7 +196,7 @@ public sealed class SessionTests
     [InlineData(1, 1, 0)]
     [InlineData(2, 0, 0)]
     [InlineData(2, 1, -1)]
-    public void An_entry_that_cannot_follow_throws_and_changes_nothing(long index, long term, long stamp)
+    public void Entry_with_an_invalid_index_term_or_timestamp_throws_and_changes_nothing(long index, long term, long stamp)
     {
         byte[] before = _group.Snapshot();
 

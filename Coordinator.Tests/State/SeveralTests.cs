@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Several resources at once (rule 20), and sessions that wait for each other.</summary>
+/// <summary>Tests acquiring several resources at once (rule 20), and deadlock detection between sessions.</summary>
 public sealed class SeveralTests
 {
     private readonly Group _group = new();
@@ -20,7 +20,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void Several_are_granted_by_one_entry_with_one_token_and_a_floor_for_each()
+    public void Several_resources_are_granted_by_one_entry_with_one_token_and_a_floor_for_each()
     {
         long reader = _group.Acquire(_b, Group.Shared("y")).Result.Token;
 
@@ -32,7 +32,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void All_or_none_are_granted_and_a_try_leaves_nothing()
+    public void A_failed_try_for_several_resources_leaves_no_grant_or_wait()
     {
         _group.Acquire(_b, "y");
 
@@ -43,7 +43,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_request_for_several_blocks_those_behind_it_in_each_of_its_queues()
+    public void A_request_for_several_resources_blocks_later_requests_in_each_of_its_queues()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
@@ -76,7 +76,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_request_for_several_yields_a_free_resource_at_the_same_time_on_a_replica_that_starts_from_a_snapshot()
+    public void A_request_for_several_resources_yields_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
@@ -93,7 +93,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_request_for_several_is_never_passed_before_the_upgrade_is_confirmed()
+    public void A_request_for_several_resources_is_never_passed_before_the_upgrade_is_confirmed()
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KnownBefore));
         (long holder, long waiter) = (group.Create(), group.Create());
@@ -113,7 +113,7 @@ public sealed class SeveralTests
         }
     }
 
-    // The state hash covers this order, so it must be the order of the builds that know no yields.
+    // The state hash covers this order, so it must match the order in versions that do not support yields.
     [Theory]
     [InlineData(0)]
     [InlineData(Group.Second)]
@@ -131,7 +131,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_wait_behind_a_request_for_several_is_not_a_deadlock()
+    public void A_wait_behind_a_request_for_several_resources_is_not_a_deadlock()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_c, "m");
@@ -146,7 +146,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_cancelled_request_for_several_frees_those_behind_it_everywhere()
+    public void Canceling_a_request_for_several_resources_unblocks_the_waiters_in_all_its_queues()
     {
         _group.Acquire(_b, "z");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }, new AlsoAcquire { Name = "z" }), request: 1);
@@ -164,7 +164,7 @@ public sealed class SeveralTests
     [Theory]
     [InlineData(Limits.ResourcesPerRequestMax - 1, ErrorCode.Ok)]
     [InlineData(Limits.ResourcesPerRequestMax, ErrorCode.TooManyResources)]
-    public void So_many_at_once_and_no_more(int also, ErrorCode expected)
+    public void The_number_of_resources_per_request_is_limited(int also, ErrorCode expected)
     {
         AlsoAcquire[] more = [.. Enumerable.Range(0, also).Select(i => new AlsoAcquire { Name = $"m/{i}" })];
 
@@ -172,7 +172,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void Sessions_that_would_wait_for_each_other_are_told_and_the_others_go_on()
+    public void A_request_that_would_deadlock_is_rejected_and_the_other_sessions_continue()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "y");
@@ -188,12 +188,12 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void Only_a_holder_who_has_to_let_go_makes_a_deadlock()
+    public void A_deadlock_is_reported_only_if_a_blocked_holder_would_have_to_release()
     {
         _group.Acquire(_a, Group.Permits("s", 2, of: 2));
         Group.IsRefused(_group.Acquire(_a, Group.Permits("s", 1, of: 2, Group.Unbounded)), ErrorCode.DeadlockDetected);
 
-        // One of two holders of a semaphore may yet be enough.
+        // This is not a deadlock, because a release by the semaphore's other holder would be enough.
         _group.Acquire(_b, Group.Permits("t", 1, of: 2));
         _group.Acquire(_c, Group.Permits("t", 1, of: 2));
         _group.Acquire(_b, Group.Permits("s", 1, of: 2, Group.Unbounded));
@@ -201,7 +201,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_session_with_other_work_is_part_of_no_deadlock()
+    public void A_session_with_concurrent_work_is_never_part_of_a_deadlock()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "y");
@@ -211,7 +211,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void Why_a_request_waits_is_told_for_each_resource_with_holders_and_those_ahead()
+    public void GetWait_lists_the_holders_and_earlier_waiters_of_each_resource()
     {
         _group.Acquire(_b, new AcquireLock { Name = "y", Label = "nightly", TraceId = "t-9" });
         _group.Acquire(_c, "y", Group.Unbounded);

@@ -18,7 +18,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void Shared_holders_hold_together_and_their_floor_is_the_lowest_token_held()
+    public void Shared_holders_coexist_and_their_floor_is_the_lowest_token_held()
     {
         long first = _group.Acquire(_a, Group.Shared("x")).Result.Token;
 
@@ -31,7 +31,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_shared_request_never_jumps_an_exclusive_one_that_waits()
+    public void A_shared_request_never_passes_a_waiting_exclusive_request()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Group.Exclusive("x", Group.Unbounded));
@@ -48,7 +48,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void Shared_waiters_in_a_row_are_granted_by_one_entry_with_one_token()
+    public void Consecutive_shared_waiters_are_granted_by_one_entry_with_one_token()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, Group.Shared("x", Group.Unbounded));
@@ -62,7 +62,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_shared_request_that_waits_behind_a_shared_one_is_granted_by_its_own_entry_if_that_ends_the_holder()
+    public void A_shared_request_is_granted_with_earlier_shared_waiters_if_its_entry_expires_the_holder()
     {
         long dying = _group.Create(ttl: Group.Second);
         _group.Acquire(dying, "x");
@@ -75,7 +75,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void An_upgrade_of_the_only_holder_is_granted_at_once_with_a_new_token()
+    public void An_upgrade_by_the_only_holder_is_granted_immediately_with_a_new_token()
     {
         long shared = _group.Acquire(_a, Group.Shared("x")).Result.Token;
         _group.Acquire(_b, Group.Exclusive("x", Group.Unbounded));
@@ -88,7 +88,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void An_upgrade_waits_at_the_head_of_the_queue_and_a_second_one_is_refused_by_name()
+    public void An_upgrade_waits_at_the_head_of_the_queue_and_a_second_one_fails_with_UpgradeInProgress()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Group.Shared("x"));
@@ -103,7 +103,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void Only_a_shared_holder_upgrades()
+    public void Only_a_shared_holder_can_upgrade()
     {
         Group.IsRefused(_group.Acquire(_a, Group.Upgrade("x")), ErrorCode.LockNotHeld);
         long token = _group.Acquire(_a, "x").Result.Token;
@@ -115,7 +115,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void An_upgrade_ends_with_the_holding_that_it_upgrades()
+    public void A_waiting_upgrade_fails_when_its_shared_lock_is_released()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Group.Shared("x"));
@@ -128,7 +128,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_cancelled_upgrade_that_was_granted_first_leaves_the_lock_shared_and_known_by_its_old_token()
+    public void Canceling_a_granted_upgrade_restores_the_shared_lock_with_its_old_token()
     {
         long shared = _group.Acquire(_a, Group.Shared("x")).Result.Token;
         long upgraded = _group.Acquire(_a, Group.Upgrade("x"), request: 2).Result.Token;
@@ -142,7 +142,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_downgrade_keeps_the_token_and_lets_shared_waiters_in()
+    public void A_downgrade_keeps_the_token_and_admits_shared_waiters()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
         _group.Acquire(_b, Group.Shared("x", Group.Unbounded));
@@ -157,7 +157,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_lock_is_entered_again_only_if_asked_for_and_left_as_often()
+    public void Reentry_must_be_requested_and_needs_a_matching_release()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
         Group.IsRefused(_group.Acquire(_a, "x"), ErrorCode.LockAlreadyHeld);
@@ -172,7 +172,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_cancelled_re_entry_is_given_back_once_however_often_it_is_cancelled()
+    public void A_canceled_reentry_is_released_only_once_even_if_the_cancel_is_repeated()
     {
         long token = _group.Acquire(_a, "x", request: 1).Result.Token;
         _group.Acquire(_a, new AcquireLock { Name = "x", Reentrant = true }, request: 2);
@@ -184,7 +184,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_shared_holding_is_not_entered_exclusively()
+    public void A_shared_lock_cannot_be_reentered_exclusively()
     {
         _group.Acquire(_a, Group.Shared("x"));
 

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.State;
 public sealed class SnapshotTests
 {
     [Fact]
-    public void A_snapshot_read_and_written_again_has_the_same_bytes()
+    public void A_snapshot_round_trips_to_the_same_bytes()
     {
         Group group = Lively();
 
@@ -26,7 +26,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_frozen_state_writes_the_snapshot_of_its_moment_whatever_comes_after()
+    public void A_frozen_state_is_not_affected_by_later_changes()
     {
         Group group = Lively();
         byte[] then = group.Snapshot();
@@ -45,7 +45,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_copy_expires_hands_on_and_remembers_like_the_original()
+    public void A_state_loaded_from_a_snapshot_expires_sessions_and_grants_waits_like_the_original()
     {
         Group group = Lively();
         Group copy = group.Copy();
@@ -63,7 +63,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_copy_knows_stored_results_nonces_and_cancelled_requests()
+    public void A_snapshot_preserves_stored_results_nonces_and_canceled_requests()
     {
         byte[] nonce = [.. Enumerable.Repeat((byte)9, 16)];
         var group = new Group();
@@ -85,7 +85,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void The_hash_tells_apart_logs_that_differ_in_a_single_value_or_stamp()
+    public void The_hash_differs_for_logs_that_differ_in_a_single_value_or_timestamp()
     {
         Group original = new();
         original.Apply(PutCommand);
@@ -103,7 +103,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void Every_flipped_bit_is_refused()
+    public void Every_flipped_bit_is_rejected()
     {
         byte[] bytes = Lively().Snapshot();
         for (int i = 0; i < bytes.Length; i++)
@@ -118,7 +118,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void Every_cut_is_refused()
+    public void Every_truncation_is_rejected()
     {
         byte[] bytes = Lively().Snapshot();
         for (int length = 0; length < bytes.Length; length++)
@@ -126,7 +126,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_changed_byte_under_a_right_checksum_is_refused_or_gives_a_state_that_stands()
+    public void A_changed_byte_with_a_valid_checksum_is_rejected_or_yields_a_consistent_state()
     {
         byte[] bytes = Lively().Snapshot();
         int refused = 0;
@@ -148,11 +148,11 @@ public sealed class SnapshotTests
                 bytes[i] ^= change;
             }
         }
-        Assert.True(refused > bytes.Length, $"only {refused} changes were refused");
+        Assert.True(refused > bytes.Length, $"only {refused} changes were rejected");
     }
 
     [Fact]
-    public void A_cut_under_a_right_checksum_is_refused()
+    public void A_wrong_length_with_a_valid_checksum_is_rejected()
     {
         byte[] bytes = Lively().Snapshot();
         for (int length = 4; length < bytes.Length; length++)
@@ -171,7 +171,7 @@ public sealed class SnapshotTests
     [InlineData(4, "format version")]
     [InlineData(8, "feature level")]
     [InlineData(12, "WaitersPerResource")]
-    public void What_is_wrong_is_named(int offset, string named)
+    public void The_error_message_names_the_invalid_field(int offset, string named)
     {
         byte[] bytes = new Group().Snapshot();
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(offset), -7);
@@ -183,7 +183,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_state_larger_than_any_buffer_goes_through()
+    public void A_state_larger_than_any_buffer_round_trips()
     {
         var group = new Group();
         for (int i = 0; i < 20; i++)
@@ -266,7 +266,10 @@ public sealed class SnapshotTests
         group.Apply(new Command { ForceRelease = new ForceRelease { Name = "f", Reason = "stuck" }, Caller = "ops" });
     }
 
-    /// <summary>One that runs, with a run before; one that is to be tried again; one that the last instance has left a moment ago.</summary>
+    /// <summary>
+    /// Creates three jobs. One is running and has an earlier run, one awaits a retry, and one has just lost its last
+    /// instance.
+    /// </summary>
     private static void RunJobs(Group group)
     {
         var jobs = new JobGroup(group);

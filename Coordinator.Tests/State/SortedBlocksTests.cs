@@ -8,14 +8,14 @@ public sealed class SortedBlocksTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void It_holds_what_a_sorted_dictionary_holds(int seed)
+    public void The_map_behaves_like_a_sorted_dictionary(int seed)
     {
         var random = new Random(seed);
         var map = new SortedBlocks<long, string, Int64Order>();
         var model = new SortedDictionary<long, string>();
         for (int step = 0; step < 40_000; step++)
         {
-            // Grows for a while, then shrinks: blocks are split, merged and removed.
+            // Alternate between growing and shrinking, so that blocks are split, merged and removed.
             long key = random.Next(6000);
             bool grows = step / 8000 % 2 == 0 ? random.Next(4) > 0 : random.Next(4) == 0;
             if (grows && model.TryAdd(key, $"{step}"))
@@ -34,7 +34,7 @@ public sealed class SortedBlocksTests
     }
 
     [Fact]
-    public void Ascending_keys_and_keys_removed_from_the_front_are_found()
+    public void The_remaining_keys_are_found_after_ascending_inserts_and_removals_from_the_front()
     {
         var map = new SortedBlocks<long, string, Int64Order>();
         for (long key = 0; key < 10_000; key++)
@@ -46,7 +46,7 @@ public sealed class SortedBlocksTests
     }
 
     [Fact]
-    public void A_key_that_is_there_is_not_added_again()
+    public void Adding_a_duplicate_key_throws()
     {
         var map = new SortedBlocks<long, string, Int64Order>();
         map.Add(1, "v");
@@ -57,7 +57,7 @@ public sealed class SortedBlocksTests
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
-    public void A_copy_and_its_original_go_their_own_ways(int seed)
+    public void A_copy_and_its_original_change_independently(int seed)
     {
         var random = new Random(seed);
         List<(SortedBlocks<long, string, Int64Order> Map, SortedDictionary<long, string> Model)> pairs = [(new(), [])];

@@ -3,7 +3,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Random logs: against a naive model, before a witness, and on copies that begin with snapshots on the way.</summary>
+/// <summary>
+/// Applies random logs and checks the results against a naive model, against an observer of client-visible guarantees,
+/// and against copies loaded from intermediate snapshots.
+/// </summary>
 public sealed class StatePropertyTests
 {
     private const int Steps = 600;
@@ -34,19 +37,19 @@ public sealed class StatePropertyTests
     ];
 
     [Fact]
-    public void Every_log_has_the_results_of_the_model_and_keeps_its_promises() => CheckAll(1);
+    public void Random_logs_match_the_model_and_preserve_the_invariants() => CheckAll(1);
 
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(1001)]
     [InlineData(2001)]
     [InlineData(3001)]
-    public void So_has_every_other(int firstSeed) => CheckAll(firstSeed);
+    public void Random_logs_from_more_seeds_match_the_model_and_preserve_the_invariants(int firstSeed) => CheckAll(firstSeed);
 
     private static void CheckAll(int firstSeed)
     {
         SortedDictionary<string, int> seen = Check(firstSeed);
-        // Otherwise the commands do not reach what they should.
+        // Verify that the generated commands cover all expected outcomes.
         Assert.DoesNotContain(Reached, what => TestSeeds.AreAll && !seen.ContainsKey(what));
     }
 
@@ -109,7 +112,7 @@ public sealed class StatePropertyTests
     {
         Assert.Equal(expected, Answer.Of(result.Result));
         Assert.Equal(result.Result.Outcome == Outcome.Queued, result.WaitIndex != 0);
-        // In which order one entry grants several is not promised, only that replicas do it alike.
+        // The order of several grants within one entry is unspecified. It only has to be the same on all replicas.
         Assert.Equal(
             model.WaitsEnded.OrderBy(e => e.Entry),
             group.Effects.WaitsEnded.Select(e => (e.EntryIndex, Answer.Of(e.Result))).OrderBy(e => e.EntryIndex));

@@ -2,13 +2,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>What the leader knows of a group's size, without writing a snapshot.</summary>
+/// <summary>Tests the size estimate that the leader maintains for a group without writing a snapshot.</summary>
 public sealed class StateSizeTests
 {
     private readonly Group _group = new();
 
     [Fact]
-    public void Sessions_locks_leases_and_results_count_as_much_as_a_snapshot_takes_and_go_when_they_end()
+    public void The_size_of_sessions_locks_leases_and_results_matches_the_snapshot_and_drops_when_they_end()
     {
         int empty = _group.Snapshot().Length;
         string name = new('n', 200);
@@ -39,7 +39,7 @@ public sealed class StateSizeTests
     }
 
     [Fact]
-    public void Jobs_count_with_their_runs_and_followers()
+    public void The_size_includes_jobs_with_their_runs_and_followers()
     {
         var jobs = new JobGroup(_group);
         List<long> sessions = [.. Enumerable.Range(0, 30).Select(_ => jobs.Create())];
@@ -63,7 +63,7 @@ public sealed class StateSizeTests
     }
 
     [Fact]
-    public void The_names_of_those_who_have_put_a_key_count()
+    public void The_configuration_size_includes_the_name_of_each_keys_writer()
     {
         string writer = new('w', 1000);
         _group.Apply(new Command { PutConfig = new PutConfig { Key = "a" }, Identity = new Identity { Name = writer } });

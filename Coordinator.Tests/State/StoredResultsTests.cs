@@ -5,28 +5,28 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A client that waits for something keeps the results of all its later requests. Thousands of such clients must not make a comparison of
-/// states, or the beginning of a snapshot, a pause for the whole group.
+/// Tests the cost of stored results. A client with a pending wait retains the results of all its later requests.
+/// Thousands of such clients must not pause the group during a state comparison or at the start of a snapshot.
 /// </summary>
 public sealed class StoredResultsTests
 {
     private const int Sessions = 300;
 
     [Fact]
-    public void Neither_a_comparison_nor_the_beginning_of_a_snapshot_walks_over_them()
+    public void State_comparison_and_snapshot_start_do_not_iterate_over_stored_results()
     {
         Group few = WithResults(1), many = WithResults(500);
         Assert.InRange(many.State.Freeze().BeginningBytes, 1, few.State.Freeze().BeginningBytes + 1);
 
         TimeSpan ofFew = ThreadTime.Of(() => Compare(few)), ofMany = ThreadTime.Of(() => Compare(many));
-        Assert.True(ofMany < 10 * ofFew, $"{ofMany.TotalMilliseconds} ms against {ofFew.TotalMilliseconds} ms");
+        Assert.True(ofMany < 10 * ofFew, $"{ofMany.TotalMilliseconds} ms with many results, {ofFew.TotalMilliseconds} ms with few");
     }
 
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void What_happens_after_a_snapshot_has_begun_is_not_in_it(int seed)
+    public void Changes_after_a_snapshot_has_started_are_not_included_in_it(int seed)
     {
         var random = new Random(seed);
         var source = new CommandSource(random);

@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>The time of day that entries tell: people are shown it, and nothing is decided by it.</summary>
+/// <summary>
+/// Tests the wall-clock time that entries carry, which is only displayed and never affects a decision.
+/// </summary>
 public sealed class TimeOfDayTests
 {
     /// <summary>2026-12-22 02:13 UTC.</summary>
@@ -15,7 +17,7 @@ public sealed class TimeOfDayTests
     private readonly Group _group = new();
 
     [Fact]
-    public void A_setting_and_its_end_have_the_time_of_the_entry_that_made_them()
+    public void Puts_and_deletes_record_the_time_of_their_entry()
     {
         long first = Put("a", "1", Night);
         Put("a", "2", Night + Hour);
@@ -26,7 +28,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void Clocks_that_differ_a_little_never_go_back_and_one_that_was_set_back_is_believed()
+    public void Small_clock_skew_never_moves_the_time_backward_but_a_clock_that_was_set_back_is_accepted()
     {
         Put("a", "1", Night);
         Put("a", "2", Night - CoordinationState.ClocksDifferMs);
@@ -36,7 +38,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void What_was_in_force_at_a_time_is_found_as_far_back_as_it_is_known()
+    public void The_revision_at_a_given_time_is_found_within_the_retained_history()
     {
         long before = _group.State.Revision;
         _group.Apply(new Command { AdvanceTime = new AdvanceTime(), UnixMs = Night });
@@ -47,7 +49,7 @@ public sealed class TimeOfDayTests
         Assert.Equal([before, before, first, first, second, second],
             new[] { Night, Night + Hour - 1, Night + Hour, Night + (2 * Hour) - 1, Night + (2 * Hour), Night + (9 * Hour) }.Select(time => At(time).Revision));
 
-        // What a compaction leaves is known from the time on at which it came to be.
+        // After a compaction, lookups work from the time of the oldest remaining revision.
         _group.Apply(new Command { CompactConfig = new CompactConfig { Revision = first } });
         Assert.Equal((ErrorCode.Compacted, first, Night + Hour), (At(Night + Hour - 1).Error, At(Night).CompactedRevision, At(Night).RevisionUnixMs));
         Assert.Equal(first, At(Night + Hour).Revision);
@@ -55,7 +57,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void A_time_that_the_clock_has_shown_twice_is_no_answer_but_both()
+    public void An_ambiguous_time_is_rejected_with_both_candidate_revisions()
     {
         Put("a", "1", Night);
         long ahead = Put("a", "2", Night + (5 * Hour));
@@ -69,7 +71,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void Below_its_level_it_is_a_field_that_nobody_knows()
+    public void The_time_is_ignored_below_its_feature_level()
     {
         Group late = AtLevel(FeatureLevels.TimesOfDay - 1), early = AtLevel(FeatureLevels.TimesOfDay - 1);
         foreach ((Group group, long unixMs) in new[] { (late, Night), (early, 0L) })
@@ -85,7 +87,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void Without_a_policy_too_it_is_noted_who_has_changed_what_and_when()
+    public void Changes_are_audited_with_author_and_time_even_without_an_access_policy()
     {
         long session = _group.Create(metadata: "worker-3/812");
         _group.Apply(new Command { SessionId = session, PutConfig = new PutConfig { Key = "app/colour" }, UnixMs = Night });
@@ -106,7 +108,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void A_forced_release_names_the_session_that_it_has_hit()
+    public void A_forced_release_records_the_affected_session()
     {
         long holder = _group.Create(metadata: "worker-3/812");
         _group.Acquire(holder, new AcquireLock { Name = "x" });

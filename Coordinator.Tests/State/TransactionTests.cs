@@ -9,7 +9,7 @@ public sealed class TransactionTests
     private readonly Group _group = new();
 
     [Fact]
-    public void All_writes_of_a_branch_have_one_revision_and_each_operation_sees_those_before_it()
+    public void All_writes_of_a_branch_share_one_revision_and_each_operation_sees_the_earlier_ones()
     {
         _group.Put("b", "old");
 
@@ -27,7 +27,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void What_changes_nothing_takes_no_revision()
+    public void A_transaction_without_changes_uses_no_revision()
     {
         _group.Put("a", "1");
 
@@ -49,7 +49,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void The_value_of_a_missing_key_is_neither_equal_nor_unequal_to_anything()
+    public void Every_value_comparison_fails_for_a_missing_key()
     {
         foreach (CompareRelation relation in Enum.GetValues<CompareRelation>())
         {
@@ -59,7 +59,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_repeat_is_told_the_branch_and_the_revision_but_no_values_and_is_not_done_again()
+    public void A_retry_returns_the_branch_and_revision_without_values_and_is_not_executed_again()
     {
         long session = _group.Create();
         _group.Put("a", "secret");
@@ -86,7 +86,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void What_the_gets_find_fits_one_answer_or_nothing_is_done()
+    public void A_transaction_whose_reads_exceed_the_response_limit_changes_nothing()
     {
         string half = new('v', Limits.TransactionAnswerBytesMax / 2 - 100);
         _group.Put("a", half);
@@ -98,7 +98,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_refused_operation_leaves_nothing_of_the_transaction()
+    public void A_rejected_operation_rolls_back_the_whole_transaction()
     {
         var group = new Group(new StateSettings { KeysPerRevision = 2 });
         byte[] before = group.SnapshotContents();
@@ -112,7 +112,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_conditional_put_creates_replaces_and_refuses_by_version_or_revision()
+    public void A_conditional_put_creates_replaces_or_fails_based_on_version_or_revision()
     {
         Assert.Equal(ErrorCode.Ok, PutIf("a", version: 0));
         Assert.Equal(ErrorCode.ConditionFailed, PutIf("a", version: 0));

@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>One reader of a lock that has the right to upgrade.</summary>
+/// <summary>Tests upgradeable read locks, where one reader has the exclusive right to upgrade.</summary>
 public sealed class UpgradeableLockTests
 {
     private readonly Group _group = new();
@@ -20,7 +20,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void It_is_held_beside_readers_and_a_second_one_waits_for_the_first()
+    public void An_upgradeable_lock_coexists_with_readers_and_a_second_one_waits_for_the_first()
     {
         _group.Acquire(_a, Group.Shared("x"));
         Assert.Equal(Outcome.Granted, _group.Acquire(_b, Upgradeable("x")).Result.Outcome);
@@ -39,7 +39,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Its_upgrade_goes_before_all_who_wait_as_soon_as_the_readers_have_left()
+    public void An_upgrade_is_granted_before_all_waiters_as_soon_as_the_readers_have_released()
     {
         _group.Acquire(_a, Group.Shared("x"));
         long token = _group.Acquire(_b, Upgradeable("x")).Result.Token;
@@ -55,7 +55,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void A_plain_reader_upgrades_only_while_nobody_has_the_right_to()
+    public void A_plain_reader_can_upgrade_only_while_no_upgradeable_lock_is_held()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
@@ -66,7 +66,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Nobody_gets_the_right_while_a_plain_reader_waits_for_its_upgrade()
+    public void An_upgradeable_lock_is_not_granted_while_a_plain_reader_waits_to_upgrade()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Group.Shared("x"));
@@ -78,7 +78,7 @@ public sealed class UpgradeableLockTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Taken_back_or_downgraded_it_is_upgradeable_again(bool isCancelled)
+    public void A_lock_is_upgradeable_again_after_a_canceled_upgrade_or_a_downgrade(bool isCancelled)
     {
         _group.Acquire(_a, Upgradeable("x"));
         long upgraded = _group.Acquire(_a, Group.Upgrade("x"), request: 2).Result.Token;
@@ -96,7 +96,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Its_upgrade_ends_with_it_and_it_ends_with_its_session()
+    public void Releasing_an_upgradeable_lock_ends_its_upgrade_and_ending_the_session_releases_the_lock()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
@@ -113,7 +113,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void A_session_that_has_the_right_reads_once_more_and_one_that_reads_does_not_get_it()
+    public void An_upgradeable_holder_can_reenter_as_a_reader_but_a_reader_cannot_become_upgradeable()
     {
         long token = _group.Acquire(_a, Upgradeable("x")).Result.Token;
         CommandResult again = _group.Acquire(_a, new AcquireLock { Name = "x", Shared = true, Reentrant = true }).Result;
@@ -124,7 +124,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Two_sessions_that_hold_a_right_each_and_want_the_others_are_a_deadlock()
+    public void Two_sessions_that_wait_for_each_others_upgradeable_locks_are_a_deadlock()
     {
         _group.Acquire(_a, Upgradeable("x"));
         _group.Acquire(_b, Upgradeable("y"));
@@ -133,9 +133,11 @@ public sealed class UpgradeableLockTests
         Group.IsRefused(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.DeadlockDetected);
     }
 
-    /// <summary>As a program of that level, which refuses the fields that it knows.</summary>
+    /// <summary>
+    /// The group must behave like a version at that level, which rejects the request based on the fields that it knows.
+    /// </summary>
     [Fact]
-    public void A_group_of_an_earlier_level_refuses_it_and_has_the_hash_of_one_that_never_heard_of_it()
+    public void A_group_at_an_earlier_level_rejects_upgradeable_locks_with_the_same_hash_as_an_older_version()
     {
         Group old = AtLevelBefore();
         Group older = AtLevelBefore();
@@ -152,7 +154,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void It_needs_its_level_and_no_other_acquire_does()
+    public void Only_an_upgradeable_acquire_requires_the_UpgradeableLocks_feature_level()
     {
         Assert.Equal(FeatureLevels.UpgradeableLocks, FeatureLevels.Required(new Command { AcquireLock = Upgradeable("x") }));
         Assert.Equal(FeatureLevels.First, FeatureLevels.Required(new Command { AcquireLock = Group.Upgrade("x") }));

@@ -5,8 +5,8 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Watches only what clients would see, and knows only what they were promised: the simulator's ledger and invariants of
-/// holdings, and nothing executed twice, nothing granted after Cancelled.
+/// Checks the client-visible guarantees using only what clients can observe. It applies the simulator's ledger and
+/// grant invariants, and checks that nothing is executed twice or granted after it was canceled.
 /// </summary>
 internal sealed class Witness
 {
@@ -37,7 +37,7 @@ internal sealed class Witness
         _ledger.RanOut = claim => Array.ForEach(promises, promise => promise.RanOut(_index, claim));
     }
 
-    /// <summary>How often each kind of grant, and each refusal, was seen.</summary>
+    /// <summary>How often each kind of grant and each error was observed.</summary>
     public IReadOnlyDictionary<string, int> Seen => _seen;
 
     public void See(long index, long stamp, Command command, ApplyResult applied, ApplyEffects effects)
@@ -69,7 +69,7 @@ internal sealed class Witness
 
     private void SeeChange(Command command, CommandResult result)
     {
-        // Each session that ended may have taken a revision for its keys.
+        // Each session that ended may have used a revision to delete its keys.
         Assert.InRange(result.Revision, _revision + 1, _revision + 1 + _endedSince);
         _revision = result.Revision;
         _endedSince = 0;

@@ -6,13 +6,13 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Rule 1: the rows of a peer that is new in its group, and of one that has left it.</summary>
+/// <summary>Tests adding and removing the rows of a peer (rule 1).</summary>
 public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly Guid StorageId = new("6f1f3c5e-5d3b-4a52-9d2a-4f6d3a0c1b77");
 
     [Fact]
-    public async Task An_added_peer_begins_with_an_empty_log_behind_the_snapshot_at_index_0()
+    public async Task An_added_peer_starts_with_an_empty_log_and_a_snapshot_at_index_0()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -27,7 +27,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_added_peer_takes_its_leaders_snapshot()
+    public async Task An_added_peer_installs_its_leaders_snapshot()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -48,7 +48,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData(1)]
     [InlineData(4)]
-    public async Task A_peer_that_has_a_row_is_not_added_and_keeps_it(long peer)
+    public async Task Adding_a_peer_that_already_has_a_row_fails_and_keeps_the_row(long peer)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -69,7 +69,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Of_two_that_add_a_peer_at_once_one_is_refused()
+    public async Task One_of_two_concurrent_additions_of_a_peer_is_rejected()
     {
         PeerDatabase[] databases = [await OpenBootstrappedAsync(), await OpenAsync()];
 
@@ -80,7 +80,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_addition_that_is_killed_in_the_middle_leaves_nothing_and_may_be_repeated()
+    public async Task An_interrupted_addition_leaves_no_rows_and_can_be_retried()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         PausedWrites paused = await PausedWrites.AtAsync(Admin, WriteStep.AtChunkCommit);
@@ -100,7 +100,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_addition_whose_answer_was_lost_is_known_by_its_storage_id()
+    public async Task An_addition_whose_response_was_lost_is_recognized_by_its_storage_id()
     {
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
@@ -118,7 +118,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Of_a_removed_peer_nothing_is_left_and_the_others_keep_theirs()
+    public async Task Removing_a_peer_deletes_all_its_rows_and_keeps_those_of_other_peers()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -137,7 +137,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Another_peer_that_was_given_the_id_is_not_removed()
+    public async Task A_different_peer_with_the_same_id_is_not_removed()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -151,7 +151,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_removal_waits_for_the_write_under_way_and_takes_what_it_wrote()
+    public async Task A_removal_waits_for_a_write_in_progress_and_deletes_what_it_wrote()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -171,7 +171,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_removal_has_the_time_that_it_takes_for_all_that_the_peer_has_stored()
+    public async Task The_removal_timeout_grows_with_the_size_of_the_peers_data()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -183,12 +183,12 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
         }
 
         time.Asked.Clear();
-        // One that is done before anybody waits for it would ask for no time.
+        // Block the removal, because a command that completes before it is awaited creates no timer.
         await ExecuteAsync("BEGIN; SELECT FROM coordinator.peer WHERE peer_id = 4 FOR UPDATE");
         Task<bool> removal = database.RemovePeerAsync(Key(4), StorageId, CancellationToken.None);
-        // A slow disk writes 2 MiB in a second.
+        // The assumed minimum disk throughput is 2 MiB per second.
         TimeSpan least = Options().CommandTimeout + TimeSpan.FromSeconds(16 / 2);
-        await UntilAsync(() => Task.FromResult(time.Asked.Any(asked => asked >= least)), "it has that time");
+        await UntilAsync(() => Task.FromResult(time.Asked.Any(asked => asked >= least)), "the extended timeout");
         await ExecuteAsync("COMMIT");
 
         Assert.True(await removal);

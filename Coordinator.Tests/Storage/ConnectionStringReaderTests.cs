@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Connection strings as people have them; and none of their secrets in a message.</summary>
+/// <summary>
+/// Tests parsing of all supported connection string formats, and that error messages never contain secrets.
+/// </summary>
 public sealed class ConnectionStringReaderTests
 {
     [Theory]
@@ -18,7 +20,7 @@ public sealed class ConnectionStringReaderTests
     [InlineData("host=db port=5433 dbname=app user=me password=s3;cret sslmode=require", "s3;cret")]
     [InlineData("Host=db;Port=5433;UID=me;PWD=\"s3;cret\";DB=app;SslMode=Require", "s3;cret")]
     [InlineData(" host = db port = 5433\n dbname=app user=me password='s3 \\'c\\\\ret' sslmode=require target_session_attrs=read-write", "s3 'c\\ret")]
-    public void Every_usual_form_is_read(string text, string password)
+    public void All_supported_formats_are_parsed(string text, string password)
     {
         NpgsqlConnectionStringBuilder settings = ConnectionStringReader.Read(text);
         Assert.Equal(("db", 5433, "me", "app"), (settings.Host, settings.Port, settings.Username, settings.Database));
@@ -32,7 +34,7 @@ public sealed class ConnectionStringReaderTests
     [InlineData("postgres://me@first:1,second:2/app", "first:1,second:2")]
     [InlineData("Host=/a folder/socket;Database=app", "/a folder/socket")]
     [InlineData("host=localhost", "localhost")]
-    public void A_host_is_a_name_an_address_or_a_sockets_folder(string text, string host) =>
+    public void A_host_can_be_a_name_an_address_or_a_socket_folder(string text, string host) =>
         Assert.Equal(host, ConnectionStringReader.Read(text).Host);
 
     [Theory]
@@ -41,14 +43,14 @@ public sealed class ConnectionStringReaderTests
     [InlineData("sslmode=disable", SslMode.Disable)]
     [InlineData("sslmode=require&sslrootcert=/ca.pem", SslMode.VerifyCA)]
     [InlineData("sslrootcert=system", SslMode.VerifyFull)]
-    public void Encryption_is_as_strict_as_libpq_has_it(string parameters, SslMode mode) =>
+    public void The_SSL_mode_is_as_strict_as_in_libpq(string parameters, SslMode mode) =>
         Assert.Equal(mode, ConnectionStringReader.Read($"postgres://db/app?{parameters}").SslMode);
 
     [Theory]
     [InlineData("Host=db", GssEncryptionMode.Disable)]
     [InlineData("Host=db;GSS Encryption Mode=Require", GssEncryptionMode.Require)]
     [InlineData("postgres://db/app?gssencmode=prefer", GssEncryptionMode.Prefer)]
-    public void Kerberos_is_tried_for_who_asks_for_it(string text, GssEncryptionMode mode) =>
+    public void Kerberos_is_used_only_if_requested(string text, GssEncryptionMode mode) =>
         Assert.Equal(mode, ConnectionStringReader.Read(text).GssEncryptionMode);
 
     [Theory]
@@ -81,7 +83,7 @@ public sealed class ConnectionStringReaderTests
     [InlineData("'postgres://me:SECRET@db/app")]
     [InlineData("mysql://me:SECRET@db/app")]
     [InlineData("mysql://me:SECRET@db/app?ssl=true")]
-    public void What_is_not_understood_is_not_repeated(string text)
+    public void Error_messages_do_not_include_unrecognized_input(string text)
     {
         DatabaseRefusedException refusal =
             Assert.Throws<DatabaseRefusedException>(() => ConnectionStringReader.Read(text));

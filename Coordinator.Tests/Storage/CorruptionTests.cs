@@ -5,7 +5,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Rule 9: what is damaged, absent or back in time is named, and never becomes an answer.</summary>
+/// <summary>Tests that corrupt, missing or rolled-back data is reported and never served (rule 9).</summary>
 public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
 {
     [Theory]
@@ -30,7 +30,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     [InlineData("UPDATE coordinator.snapshot_chunk SET data = set_byte(data, 3, 0)", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: checksum")]
     [InlineData("UPDATE coordinator.snapshot_chunk SET chunk = 1", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: missing")]
     [InlineData("DELETE FROM coordinator.snapshot_chunk", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: 0 chunks, 0 bytes; due: 1, 18")]
-    public async Task Damage_is_named_with_table_key_and_index(string damage, string named)
+    public async Task Corruption_is_reported_with_table_key_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -44,10 +44,10 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_damaged_page_on_the_disk_costs_the_peers_whose_rows_are_in_it_and_no_others()
+    public async Task A_corrupt_disk_page_affects_only_the_peers_whose_rows_it_contains()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
-        // The pages after the first are all peer 2's.
+        // All pages after the first contain only rows of peer 2.
         await database.WriteAsync(Write(await ActivateAsync(database, 1), 1, null, Entry(11, data: new string('x', 1500))));
         await database.WriteAsync(Write(
             await ActivateAsync(database, 2), 1, null, [.. Enumerable.Range(11, 20).Select(index => Entry(index, data: new string('y', 1500)))]));
@@ -61,7 +61,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_row_of_another_peer_is_damage()
+    public async Task A_row_moved_from_another_peer_is_detected_as_corruption()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer first = await ActivateAsync(database, 1);
@@ -74,7 +74,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_damaged_cluster_row_is_named()
+    public async Task A_corrupt_cluster_row_is_reported()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ExecuteAsync("UPDATE coordinator.cluster SET groups = 2");
@@ -85,7 +85,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_damaged_storage_id_is_named_before_any_activation()
+    public async Task A_corrupt_storage_id_is_reported_before_any_activation()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ExecuteAsync("UPDATE coordinator.peer SET storage_id = gen_random_uuid() WHERE peer_id = 2");
@@ -96,7 +96,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_missing_row_is_a_lost_peer()
+    public async Task A_peer_without_a_row_is_reported_as_missing()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -113,7 +113,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     [InlineData("write_seq = write_seq - 1")]
     [InlineData("epoch = epoch - 1")]
     [InlineData("epoch = epoch + 1, write_seq = write_seq - 1")]
-    public async Task A_row_that_went_back_is_not_taken_up_again(string change)
+    public async Task A_rolled_back_row_is_not_reactivated(string change)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -129,7 +129,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public void Checksums_tell_neighbouring_fields_apart()
+    public void Checksums_differ_when_values_move_between_adjacent_fields()
     {
         int[] sums =
         [
@@ -146,8 +146,8 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public void The_checksum_of_a_known_row_never_changes() =>
-        // Rows that exist carry it.
+    public void The_checksum_algorithm_is_stable() =>
+        // Existing databases contain checksums that were computed this way.
         Assert.Equal(KnownChecksum, RowChecksums.Entry(Key(1), Entry(11, 1, "a known row", stamp: 42)));
 
     private const int KnownChecksum = -361765560;

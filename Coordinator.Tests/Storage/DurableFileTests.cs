@@ -11,7 +11,7 @@ public sealed class DurableFileTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_file_is_replaced_whole_whatever_a_write_before_has_left()
+    public void A_file_is_replaced_atomically_even_if_an_earlier_write_left_a_temporary_file()
     {
         DurableFile.Write(Path, "a longer text\n");
         File.WriteAllText(Path + ".new", "half of anoth");
@@ -21,7 +21,7 @@ public sealed class DurableFileTests : IDisposable
     }
 
     [Fact]
-    public void A_secret_is_its_owners_alone_also_where_the_file_was_everybodys()
+    public void A_secret_file_is_readable_only_by_its_owner_even_if_it_replaces_a_public_file()
     {
         DurableFile.Write(Path, "");
         DurableFile.WriteSecret(Path, "secret");
@@ -34,7 +34,7 @@ public sealed class DurableFileTests : IDisposable
     [InlineData("")]
     [InlineData("\n")]
     [InlineData("\0\0\0")]
-    public void A_file_without_a_word_in_it_is_as_good_as_none(string text)
+    public void A_blank_file_is_treated_as_missing(string text)
     {
         Assert.Null(DurableFile.Read(Path));
         File.WriteAllText(Path, text);

@@ -5,13 +5,13 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Rule 6's shared read, and rule 7's checks.</summary>
+/// <summary>Tests the shared epoch read of rule 6 and the database checks of rule 7.</summary>
 public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(50);
 
     [Fact]
-    public async Task One_reading_holds_the_epochs_of_all_peers()
+    public async Task One_read_returns_the_epochs_of_all_peers()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ActivateAsync(database, 2);
@@ -25,19 +25,19 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_reading_that_began_before_the_question_does_not_answer_it()
+    public async Task Epoch_request_is_not_served_by_a_read_that_began_before_it()
     {
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
         await ActivateAsync(database);
         await database.ReadEpochsAsync();
-        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check, which passes the proxy too");
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also goes through the proxy");
         long answered = proxy.AnsweredBytes;
 
-        // The first question's SELECT has been executed, its answer is on its way, when another activation takes over.
+        // Another activation takes over after the first SELECT has executed but before its response arrives.
         proxy.HoldAnswers();
         Task<EpochReading?> early = database.ReadEpochsAsync();
-        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the first answer at the proxy");
+        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the first response at the proxy");
         await ActivateAsync(await OpenAsync());
         Task<EpochReading?>[] late = [database.ReadEpochsAsync(), database.ReadEpochsAsync()];
         proxy.Release();
@@ -48,7 +48,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_lost_connection_gives_no_reading_and_the_next_question_a_new_one()
+    public async Task Epoch_read_returns_null_on_a_lost_connection_and_the_next_read_succeeds()
     {
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
@@ -62,7 +62,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_setting_made_unsafe_stops_writes_until_it_is_safe_again()
+    public async Task Unsafe_server_setting_blocks_writes_until_it_is_reverted()
     {
         PeerDatabase database = await OpenBootstrappedAsync(Options() with { CheckInterval = Often });
         LoadedPeer peer = await ActivateAsync(database);
@@ -89,7 +89,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_refused_server_that_is_in_order_again_is_used_long_before_the_next_regular_check()
+    public async Task Rejected_server_is_used_again_soon_after_it_is_fixed_without_waiting_for_the_regular_check()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenAsync(Options(), time);
@@ -115,7 +115,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_server_without_fsync_is_refused()
+    public async Task Server_with_fsync_off_is_rejected()
     {
         await Server.StopAsync();
         await Server.StartAsync("fsync=off");
@@ -132,7 +132,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_time_limit_of_the_database_for_idle_sessions_ends_none_of_a_group_at_rest()
+    public async Task Idle_session_timeout_of_the_database_does_not_close_the_connections_of_an_idle_group()
     {
         await ExecuteAsync($"ALTER DATABASE {Database} SET idle_session_timeout = '2s'");
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -147,7 +147,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_role_that_may_not_see_how_old_others_snapshots_are_says_so_until_it_may()
+    public async Task Health_reports_hidden_snapshots_until_the_role_is_allowed_to_read_statistics()
     {
         string role = $"{Database}_plain";
         await ExecuteAsync($"CREATE ROLE {role} LOGIN PASSWORD 'plain'");
@@ -158,21 +158,21 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
             ConnectionString = $"{options.ConnectionString};Username={role};Password=plain",
             CheckInterval = Often,
         });
-        await UntilAsync(() => Task.FromResult(database.Health.SnapshotsHidden), "that it is blind");
+        await UntilAsync(() => Task.FromResult(database.Health.SnapshotsHidden), "the report that snapshots are hidden");
 
         await ExecuteAsync($"GRANT pg_read_all_stats TO {role}");
         await UntilAsync(() => Task.FromResult(!database.Health.SnapshotsHidden), "that it sees");
     }
 
     [Fact]
-    public async Task An_old_snapshot_in_the_database_raises_an_alarm_while_it_lasts()
+    public async Task Old_database_snapshot_raises_an_alarm_until_it_is_released()
     {
         PeerDatabase database = await OpenAsync(
             Options() with { CheckInterval = Often, SnapshotAgeAlarm = TimeSpan.FromMilliseconds(100) });
         var alarms = new ConcurrentQueue<bool>();
         database.HealthChanged += health =>
         {
-            // The first check may have something else to tell.
+            // Ignore events before the alarm, because the first check may report another change.
             if (health.SnapshotAlarm || !alarms.IsEmpty)
                 alarms.Enqueue(health.SnapshotAlarm);
         };
@@ -191,9 +191,9 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [Theory]
     [InlineData("pg_replication_slots", "xmin")]
     [InlineData("pg_stat_replication", "backend_xmin")]
-    public async Task What_a_standby_holds_raises_the_alarm_once_it_is_old(string view, string column)
+    public async Task Old_snapshot_held_by_a_standby_or_replication_slot_raises_the_alarm(string view, string column)
     {
-        // In the place of the server's own view, which would need a standby.
+        // Shadow the server's own view, which would need a real standby.
         await ExecuteAsync($"CREATE TABLE public.held (id xid); CREATE VIEW public.{view} AS SELECT id AS {column} FROM public.held");
         PeerDatabaseOptions options = Options();
         PeerDatabase database = await OpenBootstrappedAsync(options with
@@ -216,18 +216,18 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_clock_that_differs_from_the_servers_is_noticed()
+    public async Task Clock_offset_from_the_database_server_is_detected()
     {
         var time = new Coordinator.Tests.Client.ManualTime();
         PeerDatabase database = await OpenAsync(Options() with { CheckInterval = Often }, time);
-        await UntilAsync(() => Task.FromResult(database.Health.ClockOffset == TimeSpan.Zero), "two clocks that agree");
+        await UntilAsync(() => Task.FromResult(database.Health.ClockOffset == TimeSpan.Zero), "a clock offset of zero");
 
         time.JumpWall(TimeSpan.FromMinutes(1));
-        await UntilAsync(() => Task.FromResult(database.Health.ClockOffset < TimeSpan.FromSeconds(-50)), "that the server's is behind");
+        await UntilAsync(() => Task.FromResult(database.Health.ClockOffset < TimeSpan.FromSeconds(-50)), "the report that the server's clock is behind");
     }
 
     [Fact]
-    public void Every_unsafe_setting_is_named()
+    public void Each_unsafe_server_setting_has_its_own_rejection_message()
     {
         var safe = new ServerRequirements("on", "on", "on", false, 7, 7, "0", 150000);
         Assert.Empty(safe.Refusals());

@@ -6,7 +6,7 @@ using Coordinator.Tests.Postgres;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// Rules 2 to 4: what a second activation, a lock and other peers of the same statement do to a write.
+/// Tests rules 2 to 4: how a second activation, a row lock and other peers in the same statement affect a write.
 /// </summary>
 public sealed class FenceTests(PostgresServer server) : StorageTest(server)
 {
@@ -14,7 +14,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
         "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE 'UPDATE coordinator.peer%')";
 
     [Fact]
-    public async Task A_write_sent_after_another_activation_is_fenced()
+    public async Task Write_sent_after_another_activation_is_fenced()
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();
@@ -29,7 +29,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_take_over_between_a_writes_snapshot_and_its_row_lock_fences_it()
+    public async Task Takeover_between_the_snapshot_and_the_row_lock_of_a_write_fences_the_write()
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();
@@ -49,7 +49,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData(WriteStep.AfterRowLock)]
     [InlineData(WriteStep.AtCommit)]
-    public async Task A_take_over_while_a_write_holds_the_row_waits_for_it_and_loads_it(WriteStep step)
+    public async Task Takeover_waits_for_a_write_that_holds_the_row_lock_and_then_loads_it(WriteStep step)
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();
@@ -68,7 +68,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Of_several_peers_in_one_statement_only_the_fenced_the_busy_and_the_missing_fail()
+    public async Task In_a_shared_statement_only_the_writes_of_fenced_busy_and_missing_peers_fail()
     {
         await TakeAllStepsAsync();
         PeerDatabase database = await OpenAsync();
@@ -88,7 +88,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
         command.CommandText = "SELECT FROM coordinator.peer WHERE peer_id = 4 FOR UPDATE";
         await command.ExecuteNonQueryAsync();
 
-        // The first one's statement waits, so that the others gather behind it.
+        // Pause the first statement, so that the other writes are batched behind it.
         PausedWrites paused = await PausedWrites.AtAsync(Admin, WriteStep.AfterRowLock);
         Task<WriteOutcome>[] writes = [database.WriteAsync(Write(peers[0], 1, null, Entry(11)))];
         await UntilAsync(PausedWrites.OneIsPaused);
@@ -108,7 +108,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task What_is_over_a_statements_bounds_goes_into_the_next()
+    public async Task Writes_that_exceed_the_statement_limit_go_into_the_next_statement()
     {
         PeerDatabase database = await OpenBootstrappedAsync(Options() with { StatementRowsMax = 2 });
         LoadedPeer[] peers = [await ActivateAsync(database, 1), await ActivateAsync(database, 2), await ActivateAsync(database, 3)];
@@ -124,7 +124,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_second_write_of_a_peer_in_flight_is_misuse()
+    public async Task Second_concurrent_write_of_the_same_peer_throws()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -140,7 +140,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_write_that_the_server_rolls_back_at_its_commit_has_failed_although_it_was_answered()
+    public async Task Write_that_is_rolled_back_at_commit_fails_although_the_statement_returned_rows()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -153,7 +153,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_commit_whose_wait_for_a_synchronous_standby_was_ended_is_unknown()
+    public async Task Write_has_an_unknown_outcome_if_its_wait_for_a_synchronous_standby_is_canceled()
     {
         const string Waiting = "FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'SyncRep'";
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -166,7 +166,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
             Task<WriteOutcome> write;
             do
             {
-                // Those before the server has taken the setting over don't wait.
+                // Writes do not wait until the server has applied the setting, so repeat until one does.
                 number++;
                 write = database.WriteAsync(Write(peer, number, null, Entry(SnapshotIndex + number)));
                 await UntilAsync(async () => write.IsCompleted || await QueryAsync<bool>($"SELECT EXISTS (SELECT {Waiting})"), "a wait for the standby");
@@ -186,7 +186,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_warning_that_says_nothing_of_the_commit_is_logged_and_the_write_has_committed()
+    public async Task Unrelated_server_warning_at_commit_is_logged_and_the_write_commits()
     {
         const int ServerWarns = 2021;
         using RecordedLog log = new();

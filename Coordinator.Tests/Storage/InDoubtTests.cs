@@ -6,7 +6,8 @@ using Npgsql;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// Rule 4: writes whose outcome nobody told, of both outcomes and of none yet, and how re-activation settles them.
+/// Tests rule 4: how reactivation resolves writes with an unknown outcome, whether they committed, failed or are still
+/// pending.
 /// </summary>
 public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
 {
@@ -14,7 +15,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND query LIKE '/* write */%'";
 
     [Fact]
-    public async Task A_commit_whose_answer_is_lost_is_found_by_reactivation()
+    public async Task Reactivation_finds_a_commit_whose_response_was_lost()
     {
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
@@ -33,7 +34,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_write_whose_backend_is_terminated_before_its_commit_is_unknown_and_found_not_to_have_landed()
+    public async Task Write_whose_backend_is_terminated_before_commit_is_unknown_and_reactivation_finds_it_missing()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -51,7 +52,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_batch_that_the_server_begins_after_the_reactivation_is_fenced()
+    public async Task Batch_that_reaches_the_server_after_the_reactivation_is_fenced()
     {
         PostgresProxy proxy = StartProxy();
         PatientTime time = new();
@@ -65,10 +66,10 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         Assert.Equal(1L, await QueryAsync<long>("SELECT write_seq FROM coordinator.peer WHERE peer_id = 1"));
         LoadedPeer again = await ReactivatedAsync(database, peer, 1);
 
-        // Whoever only looked at the row would have been wrong: the batch is executed now.
+        // The batch executes only now, so merely reading the row would have given the wrong outcome.
         long answered = proxy.AnsweredBytes;
         proxy.Release();
-        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the late batch's answer");
+        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the response to the late batch");
 
         Assert.Equal(["11:1:x"], Texts(again));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(again, 1, null, Entry(12, data: "mine"))));
@@ -76,7 +77,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_stopped_backend_costs_the_watchdogs_time_and_its_late_write_is_fenced()
+    public async Task Watchdog_times_out_a_write_on_a_stopped_backend_and_the_late_write_is_fenced()
     {
         PatientTime time = new();
         PeerDatabaseOptions options = Options() with { WriteTimeout = TimeSpan.FromMinutes(1) };
@@ -106,7 +107,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task While_a_stopped_backend_holds_the_row_the_peer_is_unavailable_and_then_goes_on()
+    public async Task Peer_is_unavailable_while_a_stopped_backend_holds_its_row_and_recovers_afterward()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -131,7 +132,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_reactivation_whose_answer_was_lost_is_known_as_its_own()
+    public async Task Retried_reactivation_recognizes_its_own_earlier_attempt_whose_response_was_lost()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -142,7 +143,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_reactivation_after_a_lost_answer_and_a_take_over_is_superseded()
+    public async Task Reactivation_after_a_lost_response_and_a_takeover_is_superseded()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -155,7 +156,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_reactivation_from_an_epoch_that_was_left_is_superseded()
+    public async Task Reactivation_from_an_outdated_epoch_is_superseded()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -165,7 +166,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_epoch_that_a_restored_database_gives_out_again_is_another_activations()
+    public async Task Epoch_reissued_by_a_restored_database_is_recognized_as_another_activation()
     {
         PeerDatabase hanging = await OpenBootstrappedAsync();
         LoadedPeer old = await ActivateAsync(hanging);
@@ -184,7 +185,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData("SIGINT", false)]
     [InlineData("SIGKILL", true)]
-    public async Task No_acknowledged_write_is_lost_when_the_server_goes_down_under_load(string signal, bool kill)
+    public async Task No_acknowledged_write_is_lost_when_the_server_stops_under_load(string signal, bool kill)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -224,7 +225,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_connection_that_breaks_between_two_commands_is_a_fault_of_the_database_not_of_the_program()
+    public async Task Connection_that_breaks_between_two_commands_counts_as_a_database_failure()
     {
         await using var connections = new DatabaseConnections(Options(), TimeProvider.System);
 
@@ -241,7 +242,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         Assert.True(DatabaseConnections.IsFault(broken!), $"{broken}");
     }
 
-    /// <summary>As if the time for it were up now.</summary>
+    /// <summary>Forces the operation's timeouts to expire and returns its result.</summary>
     private static async Task<T> GivenUpAsync<T>(Task<T> waiting, PatientTime time)
     {
         await UntilAsync(
@@ -250,14 +251,18 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
                 time.EndLimits();
                 return Task.FromResult(waiting.IsCompleted);
             },
-            "that it is given up");
+            "the timeout of the operation");
         return await waiting;
     }
 
     /// <summary>
-    /// Its statement waits for the peer's row until it is given up, and lands although nobody listens any more. The server ends one
-    /// whose client has been gone for 2 s, which on a busy machine may be before the row is free: then another one is sent.
+    /// Performs a reactivation that times out while waiting for the row lock and then commits without the client seeing
+    /// the result.
     /// </summary>
+    /// <remarks>
+    /// The server aborts a statement whose client has been gone for 2 s. On a busy machine that can happen before the
+    /// row is free, in which case the attempt is repeated.
+    /// </remarks>
     private async Task ReactivateUnheardAsync(PeerDatabase database, LoadedPeer peer, PatientTime time)
     {
         const string Waits = """
@@ -277,7 +282,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         while (!await QueryAsync<bool>("SELECT epoch = 2 FROM coordinator.peer WHERE peer_id = 1"));
     }
 
-    /// <summary>Asks again while the database is unavailable, as a peer does.</summary>
+    /// <summary>Reactivates the peer, and retries while the database is unavailable, as a real peer does.</summary>
     private static async Task<LoadedPeer> ReactivatedAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null)
     {
         ActivationResult result = new ActivationResult.Missing();

@@ -8,13 +8,15 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Entries that share a row are replaced, dropped and verified one by one, as those with a row of their own are.</summary>
+/// <summary>
+/// Tests that batched entries are replaced, compacted and verified individually, like entries that have their own row.
+/// </summary>
 public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
 {
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task After_any_writes_the_stored_log_is_the_one_that_was_written(bool hasBatches)
+    public async Task The_stored_log_matches_the_written_log_after_random_writes(bool hasBatches)
     {
         HasBatches = hasBatches;
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -40,7 +42,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Entries_that_follow_the_log_share_rows_that_fit_into_a_page()
+    public async Task Appended_entries_are_batched_into_rows_that_fit_in_a_page()
     {
         await WriteAsync(await OpenBootstrappedAsync(), 12, 111, new string('x', 150));
 
@@ -63,7 +65,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     [InlineData("DELETE FROM coordinator.log_batch", "table log, peer 1/1, index 12: missing, the last is 14")]
     [InlineData("INSERT INTO coordinator.log SELECT * FROM coordinator.log_entry WHERE index = 13", "table log, peer 1/1, index 13: stored twice")]
     [InlineData("INSERT INTO coordinator.log_batch SELECT group_id, peer_id, 12, 13, 2, data FROM coordinator.log_batch", "table log, peer 1/1, index 12: stored twice")]
-    public async Task Damage_is_named(string damage, string named)
+    public async Task Corruption_in_a_batch_is_reported_with_its_table_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await WriteAsync(database, 12, 14);
@@ -73,7 +75,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_silo_that_began_before_there_were_batches_replaces_those_of_a_peer_that_comes_to_it()
+    public async Task A_silo_started_before_the_batch_table_existed_replaces_batched_entries_of_a_peer_it_takes_over()
     {
         HasBatches = false;
         PeerDatabase earlier = await OpenBootstrappedAsync();
@@ -88,7 +90,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_peer_that_is_removed_leaves_no_batch()
+    public async Task Removing_a_peer_deletes_its_batches()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await WriteAsync(database, 12, 14);
@@ -99,7 +101,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_plan_that_was_made_for_empty_tables_reads_no_table_of_the_log_whole()
+    public async Task A_query_plan_made_for_empty_tables_does_not_scan_a_whole_log_table()
     {
         await OpenBootstrappedAsync();
         await ExecuteAsync("VACUUM ANALYZE");
@@ -118,7 +120,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public void The_bytes_of_a_known_batch_never_change()
+    public void The_batch_encoding_is_stable()
     {
         LogBatch batch = Assert.Single(LogBatch.Pack(new PeerWrite
         {
@@ -136,7 +138,10 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
 
     private static string TextOf(Entry entry) => $"{entry.Index} {entry.Term} {entry.Type} {entry.Stamp} {Encoding.UTF8.GetString(entry.Data.Span)}";
 
-    /// <summary>Of peer 1. Entry 11 goes first: the first write of an activation has no batches.</summary>
+    /// <summary>
+    /// Writes the given entries for peer 1. Entry 11 is written separately first, because the first write of an
+    /// activation is not batched.
+    /// </summary>
     private static async Task<LoadedPeer> WriteAsync(PeerDatabase database, int first, int last, string data = "x")
     {
         LoadedPeer peer = await ActivateAsync(database);
@@ -161,7 +166,9 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
         return texts;
     }
 
-    /// <summary>What an activation has written, as a list; and its next write, which is always one that has to land.</summary>
+    /// <summary>
+    /// A model of the log that an activation has written. It also generates random writes that must succeed.
+    /// </summary>
     private sealed class WrittenLog(LoadedPeer peer)
     {
         private int _writes;

@@ -10,10 +10,10 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Opening, migrating and bootstrapping a database, and what is refused then.</summary>
+/// <summary>Tests opening, migrating and bootstrapping a database, including the cases that are rejected.</summary>
 public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
 {
-    /// <summary>Of the schema that the releases before know.</summary>
+    /// <summary>The schema version that earlier releases support.</summary>
     private const int ReleasedVersion = 6;
 
     [Fact]
@@ -39,13 +39,13 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_large_state_has_the_time_that_it_takes_to_write_and_to_load_it()
+    public async Task The_timeout_for_writing_and_loading_a_snapshot_grows_with_its_size()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenAsync(time: time);
         byte[] data = new byte[48 * 1024 * 1024];
         new Random(3).NextBytes(data);
-        // A slow disk writes or reads 2 MiB in a second.
+        // The assumed minimum disk throughput is 2 MiB per second.
         TimeSpan least = Options().CommandTimeout + TimeSpan.FromSeconds(24);
 
         await database.BootstrapAsync(
@@ -58,7 +58,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_long_log_has_the_time_that_it_takes_to_load_it()
+    public async Task The_timeout_for_loading_a_log_grows_with_its_size()
     {
         const int Entries = 8;
         PatientTime time = new();
@@ -72,12 +72,12 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         time.Asked.Clear();
         Assert.Equal(Entries, (await ActivateAsync(database)).Entries.Count);
 
-        // A slow disk reads 2 MiB in a second.
+        // The assumed minimum disk throughput is 2 MiB per second.
         Assert.True(time.Asked.Max() >= Options().CommandTimeout + TimeSpan.FromSeconds(Entries / 2));
     }
 
     [Fact]
-    public async Task A_database_shows_whether_a_silo_has_kept_something_there()
+    public async Task HasClusterAsync_detects_whether_a_silo_has_used_the_database()
     {
         string database = Options().ConnectionString;
         Assert.False(await DatabaseContents.HasClusterAsync(database));
@@ -88,7 +88,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData("SELECT", "cluster ")]
     [InlineData("DELETE FROM coordinator.cluster", "peer 1/1")]
-    public async Task A_second_bootstrap_is_refused_and_changes_nothing(string before, string found)
+    public async Task A_second_bootstrap_is_rejected_and_changes_nothing(string before, string found)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ExecuteAsync(before);
@@ -102,7 +102,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Of_two_bootstraps_at_once_one_is_refused()
+    public async Task One_of_two_concurrent_bootstraps_is_rejected()
     {
         PeerDatabase[] databases = [await OpenAsync(), await OpenAsync()];
 
@@ -114,7 +114,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Starters_that_migrate_at_once_share_one_schema()
+    public async Task Concurrent_migrations_produce_a_single_schema()
     {
         PeerDatabase[] databases = await Task.WhenAll(Enumerable.Range(0, 6).Select(_ => OpenAsync()));
 
@@ -125,7 +125,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_step_of_a_higher_level_waits_until_all_groups_have_it_also_in_a_new_database()
+    public async Task A_schema_step_waits_until_all_groups_reach_its_feature_level_even_in_a_new_database()
     {
         PeerDatabase database = await OpenAsync();
         await database.BootstrapAsync(
@@ -136,7 +136,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
             await ActivateAsync(database, peer);
             await ActivateAsync(database, 1);
             Assert.Equal(ReleasedVersion, await VersionAsync());
-            // The level of the third can't be read, and the second is of a group that may go back.
+            // The level of peer 3 is unreadable, and peer 2 belongs to a group that can still be rolled back.
             await ExecuteAsync($"DELETE FROM coordinator.peer WHERE peer_id = {peer}");
         }
 
@@ -167,7 +167,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_newer_schema_is_refused_by_name()
+    public async Task A_newer_schema_is_rejected_with_its_version_in_the_message()
     {
         await OpenAsync();
         await ExecuteAsync("INSERT INTO coordinator.schema_version (version) VALUES (1000)");
@@ -177,7 +177,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_server_that_starts_late_is_waited_for()
+    public async Task Opening_waits_for_a_server_that_starts_late()
     {
         await Server.StopAsync();
         Task<PeerDatabase> opening = OpenAsync();
@@ -189,7 +189,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task So_it_is_by_a_silo_of_Orleans_which_needs_its_tables_first()
+    public async Task Installing_the_Orleans_tables_waits_for_a_server_that_starts_late()
     {
         await Server.StopAsync();
         TaskCompletionSource waits = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -205,7 +205,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_server_that_never_starts_is_given_up_in_time()
+    public async Task Opening_times_out_if_the_server_never_starts()
     {
         PeerDatabaseOptions options = Options() with
         {
@@ -216,7 +216,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         await Assert.ThrowsAnyAsync<Npgsql.NpgsqlException>(() => OpenAsync(options));
     }
 
-    /// <summary>As the chart has it, where a secret is mounted.</summary>
+    /// <summary>The Helm chart supplies the password this way, as a mounted secret.</summary>
     [Fact]
     public async Task A_password_in_a_file_is_read_for_each_new_connection()
     {
@@ -246,7 +246,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     [InlineData("Database=x", "no Host")]
     [InlineData("Host=a;Nonsense=1", "cannot be read")]
     [InlineData("Host=a;Port=many", "cannot be read")]
-    public async Task A_connection_string_that_cannot_be_used_is_refused_by_name(string text, string why)
+    public async Task An_invalid_connection_string_is_rejected_with_the_reason(string text, string why)
     {
         DatabaseRefusedException e = await Assert.ThrowsAsync<DatabaseRefusedException>(
             () => OpenAsync(Options() with { ConnectionString = text }));
@@ -256,7 +256,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData("Password=wrong", "password authentication failed")]
     [InlineData("Database=absent", "does not exist")]
-    public async Task A_refused_login_is_told_at_once(string setting, string why)
+    public async Task A_rejected_login_fails_immediately(string setting, string why)
     {
         DatabaseRefusedException e = await Assert.ThrowsAsync<DatabaseRefusedException>(
             () => OpenAsync(Options() with { ConnectionString = $"{Server.ConnectionString(Database)};{setting}" }));
@@ -264,7 +264,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task The_sessions_own_settings_win_over_those_of_role_database_and_caller()
+    public async Task Required_session_settings_override_role_database_and_connection_string_settings()
     {
         await ExecuteAsync(
             $"""
@@ -282,7 +282,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Options_out_of_their_range_are_refused()
+    public async Task Options_out_of_range_are_rejected()
     {
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
             () => OpenAsync(Options() with { WriteTimeout = TimeSpan.Zero }));

@@ -3,10 +3,13 @@ using System.Collections.Concurrent;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// The system's time, but for what takes a minute or more: what is to happen each minute happens only when the test says so,
-/// and a limit that would end by itself may be ended sooner.
+/// A system clock whose long timers the test controls. Periodic timers of a minute or more fire only on request, and
+/// long timeouts can be triggered early.
 /// </summary>
-/// <param name="least">What takes that long is treated so already, and has a minute; null: only what takes one.</param>
+/// <param name="least">
+/// The duration from which a timer counts as long, or <see langword="null"/> for one minute. A long timeout is extended
+/// to at least one minute.
+/// </param>
 internal sealed class PatientTime(TimeSpan? least = null) : TimeProvider
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
@@ -16,12 +19,12 @@ internal sealed class PatientTime(TimeSpan? least = null) : TimeProvider
     private readonly ConcurrentDictionary<LongTimer, bool> _minutes = new();
     private readonly ConcurrentDictionary<LongTimer, bool> _limits = new();
 
-    /// <summary>For how long somebody has wanted to wait for something.</summary>
+    /// <summary>The due times of all one-shot timers that were created.</summary>
     public ConcurrentQueue<TimeSpan> Asked { get; } = [];
 
     public void EndMinute() => Fire(_minutes);
 
-    /// <summary>Whoever waits for something gives up.</summary>
+    /// <summary>Fires all pending long timeouts.</summary>
     public void EndLimits() => Fire(_limits);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)

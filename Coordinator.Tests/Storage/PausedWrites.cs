@@ -2,24 +2,25 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Where a write statement can be made to wait inside the server.</summary>
+/// <summary>The points at which a write statement can be paused inside the server.</summary>
 public enum WriteStep
 {
-    /// <summary>Its snapshot is taken, the peer's row not locked yet.</summary>
+    /// <summary>The statement has taken its snapshot but has not locked the peer's row yet.</summary>
     BeforeRowLock,
 
-    /// <summary>The row is locked and updated, the log not written yet.</summary>
+    /// <summary>The row is locked and updated, but the log is not written yet.</summary>
     AfterRowLock,
 
-    /// <summary>All is done but the commit; the answer is on its way to the client.</summary>
+    /// <summary>Only the commit remains, and the result rows are being sent to the client.</summary>
     AtCommit,
 
-    /// <summary>The same, for a transaction that wrote a snapshot chunk.</summary>
+    /// <summary>Only the commit remains of a transaction that wrote a snapshot chunk.</summary>
     AtChunkCommit,
 }
 
 /// <summary>
-/// Makes writes with entries or chunks wait at a step, by triggers that want a lock that the test holds.
+/// Pauses writes of entries or chunks at a given step, using triggers that wait for an advisory lock that the test
+/// holds.
 /// </summary>
 internal sealed class PausedWrites(NpgsqlConnection admin)
 {

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Whatever a replica asks of its storage is answered.</summary>
+/// <summary>Tests that every storage request of a replica gets a result.</summary>
 public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(server)
 {
     private readonly Channel<PeerInput> _posted = Channel.CreateUnbounded<PeerInput>();
@@ -19,7 +19,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     private Task<PeerInput> PostedAsync() => _posted.Reader.ReadAsync().AsTask().WaitAsync(Patience);
 
     [Fact]
-    public async Task A_write_that_contradicts_itself_stops_the_peer_instead_of_leaving_it_waiting()
+    public async Task An_inconsistent_write_stops_the_peer_instead_of_leaving_it_waiting()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -33,7 +33,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     }
 
     [Fact]
-    public async Task An_epoch_that_cannot_be_read_is_answered_after_a_pause()
+    public async Task A_failed_epoch_read_is_reported_after_a_delay()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ExecuteAsync("ALTER TABLE coordinator.peer RENAME TO gone");
@@ -53,7 +53,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     [InlineData(8, 9, "The database went back in time: it has activation 8")]
     [InlineData(8, 8, "Activation 8 of this peer has taken over")]
     [InlineData(9, 6, "Activation 9 of this peer has taken over")]
-    public async Task A_witness_that_holds_more_than_it_is_given_is_asked_after_before_the_peer_takes_part(
+    public async Task A_durability_marker_ahead_of_the_activation_is_reported_before_the_peer_participates(
         long stored, long held, string saying)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -73,12 +73,12 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         Assert.StartsWith(saying, why, StringComparison.Ordinal);
         Assert.Equal(own, Assert.IsType<PeerInput.WitnessRecorded>(await PostedAsync()).Mark);
 
-        // What was found is recorded, whoever wrote before.
+        // A verdict is recorded regardless of which activation wrote the marker before.
         worker.Begin(new ReplicaEffects { RecordWitness = new StorageWitness(own, default, why) });
         Assert.IsType<PeerInput.WitnessRecorded>(await PostedAsync());
     }
 
-    /// <summary>Holds what another activation has written.</summary>
+    /// <summary>A durability marker that contains the mark of another activation.</summary>
     private sealed class WitnessOfAnother(StorageMark held) : IWitness
     {
         public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
@@ -90,7 +90,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         public Task DeleteAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
     }
 
-    /// <summary>Notes how long a pause was asked for, and ends it at once.</summary>
+    /// <summary>Records each requested delay and completes it immediately.</summary>
     private sealed class NotedTimers : TimeProvider
     {
         public List<TimeSpan> Pauses { get; } = [];

@@ -8,14 +8,14 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>A database that an operator has made read-only is treated as a standby (rule 7).</summary>
+/// <summary>Tests that a database that an operator has made read-only is treated like a standby (rule 7).</summary>
 public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(server)
 {
     private const string ReadOnly = "SET default_transaction_read_only = on";
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(50);
 
     [Fact]
-    public async Task A_read_only_database_is_not_opened()
+    public async Task Opening_a_read_only_database_is_rejected()
     {
         await OpenBootstrappedAsync();
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
@@ -26,7 +26,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
     }
 
     [Fact]
-    public async Task A_server_that_becomes_read_only_confirms_no_write_and_no_read_until_it_is_writable_again()
+    public async Task A_server_that_becomes_read_only_confirms_no_writes_or_reads_until_it_is_writable_again()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -51,7 +51,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Open_connections_leave_a_database_that_becomes_read_only_for_the_host_that_accepts_writes(bool writesBeforeReactivation)
+    public async Task Connections_switch_to_the_writable_host_when_the_database_becomes_read_only(bool writesBeforeReactivation)
     {
         PostgresServer green = await Server.OtherAsync();
         await green.ExecuteAsync($"CREATE DATABASE {Database}");
@@ -71,7 +71,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         // The statement changes the default of new sessions only.
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
 
-        await UntilAsync(() => Task.FromResult(database.Health is { Refusals.Count: 0 } health && health.System != blue), "the move to the other host");
+        await UntilAsync(() => Task.FromResult(database.Health is { Refusals.Count: 0 } health && health.System != blue), "the switch to the other host");
         // Only a failed write causes a reactivation, which records the identity of the new database.
         if (writesBeforeReactivation)
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
@@ -104,7 +104,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
     }
 
     [Fact]
-    public async Task The_witness_follows_its_peer_to_the_host_that_accepts_writes()
+    public async Task The_durability_marker_follows_its_peer_to_the_writable_host()
     {
         PostgresServer green = await Server.OtherAsync();
         await green.ExecuteAsync($"CREATE DATABASE {Database}");

@@ -5,11 +5,11 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Chunks, the switch to them, compaction, and what may be thrown away when.</summary>
+/// <summary>Tests writing snapshot chunks, switching to a snapshot, log compaction and garbage collection.</summary>
 public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]
-    public async Task A_snapshot_of_several_chunks_is_switched_in_and_the_log_compacted_behind_it()
+    public async Task Switching_to_a_multi_chunk_snapshot_compacts_the_log()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -29,7 +29,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task The_log_is_compacted_in_slices_each_from_where_the_last_one_ended_and_no_row_is_left_behind()
+    public async Task Each_compaction_continues_where_the_previous_one_ended_and_leaves_no_rows_behind()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -55,7 +55,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_chunk_written_twice_is_there_once()
+    public async Task A_chunk_written_twice_is_stored_once()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -67,7 +67,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_leaders_snapshot_replaces_the_whole_log_and_entries_may_follow_at_once()
+    public async Task A_leaders_snapshot_replaces_the_whole_log_and_can_be_followed_by_entries_in_the_same_write()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -106,7 +106,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     [InlineData(9, 0, "before the one that is there")]
     [InlineData(13, 0, "above the last durable entry")]
     [InlineData(11, 12, "with compaction past it")]
-    public async Task A_snapshot_out_of_the_logs_bounds_is_refused(long index, long compactThrough, string why)
+    public async Task A_snapshot_outside_the_bounds_of_the_log_is_rejected(long index, long compactThrough, string why)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -121,7 +121,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Garbage_goes_and_what_is_pointed_at_or_being_written_stays()
+    public async Task Garbage_collection_keeps_the_current_snapshot_and_the_one_being_written()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer old = await ActivateAsync(database);
@@ -142,7 +142,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task What_an_activation_still_wrote_of_a_peer_that_was_removed_goes_with_the_next_garbage()
+    public async Task Garbage_collection_deletes_chunks_written_after_their_peer_was_removed()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer removed = await ActivateAsync(database, 2);
@@ -157,7 +157,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_lot_of_garbage_goes_piece_by_piece()
+    public async Task Garbage_collection_deletes_many_chunks_in_small_batches()
     {
         const int Chunks = 50;
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -167,7 +167,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         SnapshotPointer pointer = await WriteChunksAsync(database, peer, 2, SnapshotIndex, [2]);
         await database.WriteAsync(Write(peer) with { Snapshot = pointer });
 
-        // As if more would take too long.
+        // Fail any larger delete, to simulate a timeout.
         await ExecuteAsync(
             """
             CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql AS
@@ -182,14 +182,14 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_old_activation_disturbs_neither_the_chunks_nor_the_pointer_of_a_newer_one()
+    public async Task An_old_activation_cannot_change_the_chunks_or_pointer_of_a_newer_one()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer old = await ActivateAsync(database);
         LoadedPeer peer = await ActivateAsync(database);
         SnapshotPointer pointer = await WriteChunksAsync(database, peer, 1, SnapshotIndex, [7, 7]);
 
-        // Not switched yet, and the same snapshot id: only the epoch tells them apart.
+        // The new snapshot is not current yet and has the same snapshot ID, so only the epoch distinguishes the two.
         SnapshotPointer stale = await WriteChunksAsync(database, old, 1, SnapshotIndex, [6]);
         Assert.Equal(WriteOutcome.Fenced, await database.WriteAsync(Write(old) with { Snapshot = stale }));
         await database.DeleteSnapshotsExceptAsync(old.Key, stale, CancellationToken.None);
@@ -199,7 +199,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_chunk_past_the_limit_is_refused()
+    public async Task An_oversized_chunk_is_rejected()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
 

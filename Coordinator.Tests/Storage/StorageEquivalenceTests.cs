@@ -12,8 +12,8 @@ using Coordinator.Tests.Storage.Equivalence;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// What the simulator takes for PostgreSQL behaves like it: the same random scripts on both, with the same answers at each
-/// step and the same rows after it.
+/// Tests that the simulator's storage model behaves like PostgreSQL. The same random scripts run on both and must
+/// produce the same results and rows at each step.
 /// </summary>
 public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest(server)
 {
@@ -25,11 +25,11 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
     private readonly HashSet<Type> _ran = [];
 
     [Fact]
-    public Task The_simulated_database_answers_as_postgresql_does() => CompareAsync(1, ScriptsEveryday);
+    public Task The_simulated_database_returns_the_same_results_as_PostgreSQL() => CompareAsync(1, ScriptsEveryday);
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task So_it_does_in_more_scripts_which_have_steps_of_every_kind()
+    public async Task The_simulated_database_matches_PostgreSQL_in_scripts_that_cover_every_step_kind()
     {
         int scripts = Number("COORDINATOR_STORAGE_SCRIPTS") ?? ScriptsByDefault;
         await CompareAsync(Number("COORDINATOR_STORAGE_SEED") ?? 1, scripts);
@@ -60,7 +60,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
     [InlineData(nameof(StoragePlants.AcknowledgesEarly), 1)]
     [InlineData(nameof(StoragePlants.UnknownIsCommitted), 1)]
     [InlineData(nameof(StoragePlants.KeepsConflictingTail), 42)]
-    public async Task A_simulated_database_with_a_planted_bug_differs(string plant, int first)
+    public async Task A_simulated_database_with_a_planted_bug_differs_from_PostgreSQL(string plant, int first)
     {
         await using SteeredServer steered = new(() => Server.ConnectAsync(Database));
         ScriptClient[] clients = await OpenClientsAsync();
@@ -87,7 +87,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
                 ReconnectDelayMin = TimeSpan.FromMilliseconds(1),
                 ReconnectDelayMax = TimeSpan.FromMilliseconds(5),
             });
-            await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check, which passes the proxy too");
+            await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also goes through the proxy");
             clients.Add(new ScriptClient(name, database, proxy));
         }
         return [.. clients];

@@ -11,7 +11,8 @@ using Npgsql;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// A database of its own for each test, with three peers of group 1 whose snapshot is at index 10, term 1.
+/// The base class for storage tests. Each test gets its own database, with three peers of group 1 whose snapshot is at
+/// index 10 and term 1.
 /// </summary>
 public abstract class StorageTest(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
@@ -27,7 +28,10 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
 
     protected NpgsqlConnection Admin { get; private set; } = null!;
 
-    /// <summary>False: the schema is that of the releases before.</summary>
+    /// <summary>
+    /// Whether the schema includes the <c>log_batch</c> table. If <see langword="false"/>, the schema of earlier
+    /// releases is used.
+    /// </summary>
     protected bool HasBatches { get; set; } = true;
 
     public async Task InitializeAsync()
@@ -58,7 +62,10 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     protected static IEnumerable<string> Texts(LoadedPeer peer) =>
         peer.Entries.Select(e => $"{e.Index}:{e.Term}:{Encoding.UTF8.GetString(e.Data.Span)}");
 
-    /// <summary>With limits that a disk which others keep busy does not reach; a test that needs one to end has its own.</summary>
+    /// <summary>
+    /// Returns options with timeouts that a busy disk does not reach. A test that needs a timeout to expire sets its
+    /// own.
+    /// </summary>
     protected PeerDatabaseOptions Options(int? proxyPort = null) => new()
     {
         ConnectionString = proxyPort is { } port
@@ -87,7 +94,9 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         return database;
     }
 
-    /// <summary>Of the schema, as if they were confirmed: the snapshots of these tests have no feature level.</summary>
+    /// <summary>
+    /// Applies all schema steps as if they were confirmed, because the snapshots in these tests have no feature level.
+    /// </summary>
     protected Task TakeAllStepsAsync() => Migrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))]);
 
     protected static NewPeer NewPeer(long peer) =>
@@ -109,7 +118,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     protected static LoadedPeer Activated(ActivationResult result) =>
         Assert.IsType<ActivationResult.Activated>(result).Peer;
 
-    /// <summary>The next write of an activation that has made none, or <paramref name="number"/> - 1.</summary>
+    /// <summary>Creates the write with the given one-based <paramref name="number"/> of an activation.</summary>
     protected static PeerWrite Write(LoadedPeer peer, int number = 1, HardState? state = null, params Entry[] entries) =>
         new()
         {
@@ -132,7 +141,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         return (T)(await command.ExecuteScalarAsync())!;
     }
 
-    /// <summary>Waits until <paramref name="sql"/> answers true; missing evidence fails the test.</summary>
+    /// <summary>Waits until <paramref name="sql"/> returns true, and fails the test on timeout.</summary>
     protected Task UntilAsync(string sql) => UntilAsync(() => QueryAsync<bool>(sql), sql);
 
     protected static async Task UntilAsync(Func<Task<bool>> condition, string what)
@@ -140,7 +149,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         long started = Stopwatch.GetTimestamp();
         while (!await condition())
         {
-            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"Not seen in {Patience}: {what}");
+            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"Timed out after {Patience} waiting for: {what}");
             await Task.Delay(5);
         }
     }

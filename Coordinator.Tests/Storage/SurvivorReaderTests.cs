@@ -6,11 +6,11 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>What recovery makes of a database that is damaged: all that is left of it, and nothing that isn't whole.</summary>
+/// <summary>Tests that recovery reads all intact data from a corrupt database and none of the corrupt data.</summary>
 public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]
-    public async Task A_damaged_entry_that_the_snapshot_holds_costs_the_vote_and_nothing_of_the_log()
+    public async Task A_corrupt_entry_covered_by_the_snapshot_disqualifies_the_voter_but_keeps_its_log()
     {
         await WriteAsync(12);
         await ExecuteAsync(
@@ -20,7 +20,8 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
             """);
 
         SurvivingDatabase found = await ReadAsync();
-        // As at a start, which quarantines the peer: a plan that counts it would find a quorum, and no silo would have one.
+        // A silo would quarantine this peer at startup. A plan that counted it would report a quorum that the silos
+        // could not form.
         Assert.Equal(found.Survivors[0].Key, Assert.Single(found.Damaged).Key);
         Assert.Contains($"index {SnapshotIndex}: checksum", found.Survivors[0].Damage, StringComparison.Ordinal);
         Assert.Equal(12, found.Survivors[0].LastIndex);
@@ -31,7 +32,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
     [InlineData("DELETE FROM coordinator.log WHERE index = 13", 12, 12, "index 13: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 14", 13, 13, "index 14: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 11", 10, 10, "index 11: missing")]
-    public async Task Of_a_damaged_log_there_is_what_comes_before(string damage, long last, long committed, string why)
+    public async Task A_corrupt_log_is_read_up_to_the_corruption(string damage, long last, long committed, string why)
     {
         await WriteAsync(14);
         await ExecuteAsync(damage);
@@ -45,7 +46,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_damaged_page_takes_nothing_that_comes_before_it_and_nothing_of_other_peers()
+    public async Task A_corrupt_page_does_not_affect_earlier_entries_or_other_peers()
     {
         await WriteAsync(30);
         await Server.DamageAsync(Database, "coordinator.log", page: 2);
@@ -56,7 +57,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
         Assert.InRange(found.Survivors[0].LastIndex, 12, 29);
         Assert.Contains("invalid page in block 2", found.Survivors[0].Damage, StringComparison.Ordinal);
 
-        // The snapshot is what all begins with.
+        // Without its snapshot, none of a peer's data is usable.
         await Server.DamageAsync(Database, "coordinator.snapshot_chunk", page: 0);
         found = await ReadAsync();
         Assert.Empty(found.Survivors);
@@ -64,7 +65,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_damaged_page_of_single_entries_takes_no_batch_that_comes_before_it()
+    public async Task A_corrupt_page_of_single_entries_does_not_affect_earlier_batches()
     {
         await TakeAllStepsAsync();
         await using (PeerDatabase database = await PeerDatabase.OpenAsync(Options(), TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None))
@@ -84,7 +85,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
         Assert.Contains("invalid page in block 0", cut.Damage, StringComparison.Ordinal);
     }
 
-    /// <summary>The log of peer 1, from 11 on, all of it committed.</summary>
+    /// <summary>Writes the log of peer 1 from index 11, with all entries committed.</summary>
     private async Task WriteAsync(int lastIndex)
     {
         await using PeerDatabase database = await PeerDatabase.OpenAsync(

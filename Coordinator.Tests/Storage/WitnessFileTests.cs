@@ -4,7 +4,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>The file beside the silo, and what it knows of the server.</summary>
+/// <summary>Tests the durability marker file and the PostgreSQL server position that it records.</summary>
 public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server), IDisposable
 {
     private static readonly Guid StorageId = Guid.NewGuid();
@@ -18,7 +18,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public async Task What_was_written_last_is_read()
+    public async Task Reading_returns_the_last_written_marker()
     {
         Assert.Null(File.Read());
         foreach (string? verdict in (string?[])[null, "It went back:\n two lines."])
@@ -30,7 +30,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task A_write_that_was_cut_short_leaves_the_one_before()
+    public async Task An_interrupted_write_keeps_the_previous_marker()
     {
         var witness = new StorageWitness(new StorageMark(StorageId, 7, 9), default);
         await WriteAsync(witness);
@@ -41,7 +41,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task Every_changed_byte_and_every_cut_is_noticed()
+    public async Task Every_changed_byte_and_every_truncation_is_detected()
     {
         await WriteAsync(new StorageWitness(new StorageMark(StorageId, 7, 9), new DatabaseMoment(1, 2, 3), "why"));
         byte[] bytes = System.IO.File.ReadAllBytes(Name);
@@ -54,13 +54,13 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
             System.IO.File.WriteAllBytes(Name, bytes[..i]);
             Assert.Throws<CorruptRowException>(() => File.Read());
         }
-        // Nothing is known any more: whatever is written next counts.
+        // A corrupt file has no usable content, so the next write replaces it.
         Assert.Equal(1, (await WriteAsync(new StorageWitness(new StorageMark(StorageId, 1, 1), default))).Epoch);
         Assert.Null(File.Read()!.Verdict);
     }
 
     [Fact]
-    public async Task A_silo_that_has_lost_the_peer_to_another_takes_nothing_back_however_late_it_writes()
+    public async Task A_late_write_from_an_earlier_activation_does_not_move_the_marker_backward()
     {
         StorageWitness Known(long epoch, long writeSeq, string? verdict = null) =>
             new(new StorageMark(StorageId, epoch, writeSeq), new DatabaseMoment(1, 2, epoch), verdict);
@@ -68,7 +68,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
         foreach (StorageWitness earlier in (StorageWitness[])[Known(8, 5), Known(9, 4), Known(8, 100), Known(100, 4)])
             Assert.Equal(Known(9, 5).Mark, await WriteAsync(earlier));
         Assert.Equal(Known(9, 5), File.Read());
-        // What it has found out counts all the same, and for good.
+        // The verdict of an earlier activation is still stored, and is never overwritten.
         await WriteAsync(Known(8, 5, "It went back."));
         await WriteAsync(Known(10, 5, "Once more."));
         Assert.Equal(Known(10, 5, "It went back."), File.Read());
@@ -77,7 +77,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task Of_many_that_write_at_once_the_furthest_stays()
+    public async Task Concurrent_writes_keep_the_highest_mark()
     {
         const int Writers = 24;
         StorageMark[] held = await Task.WhenAll(Enumerable.Range(1, Writers).Reverse().Select(
@@ -87,7 +87,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task Any_role_may_read_where_the_servers_log_stands_and_it_only_goes_on()
+    public async Task Any_role_can_read_the_WAL_position_and_the_position_only_advances()
     {
         DatabaseMoment before = await ServerHistory.ReadMomentAsync(Admin);
         await ExecuteAsync("CREATE ROLE nobody_in_particular; CREATE TABLE something AS SELECT 1 AS one; SET ROLE nobody_in_particular");
@@ -100,7 +100,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task Sightings_are_stored_with_a_write_and_verified_when_they_are_loaded()
+    public async Task Sightings_are_stored_with_a_write_and_verified_on_load()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -117,7 +117,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
         Assert.Contains("sightings", Assert.IsType<ActivationResult.Corrupt>(damaged).Row, StringComparison.Ordinal);
     }
 
-    /// <summary>Again, as a silo does, when others have had the file for a second.</summary>
+    /// <summary>Writes the marker, retrying like a silo when the file lock times out.</summary>
     private async Task<StorageMark> WriteAsync(StorageWitness witness)
     {
         using var limit = new CancellationTokenSource(Patience);

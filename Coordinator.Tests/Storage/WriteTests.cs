@@ -5,11 +5,13 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>What one write does to a peer's row and log, and what it is refused for.</summary>
+/// <summary>
+/// Tests the effect of a write on a peer's row and log, and the conditions under which it is rejected.
+/// </summary>
 public sealed class WriteTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]
-    public async Task What_was_written_is_loaded_again()
+    public async Task Written_data_is_loaded_by_the_next_activation()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -29,9 +31,9 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         Assert.Equal(SnapshotData, loaded.Snapshot.Data.ToArray());
     }
 
-    /// <summary>Under load nearly every write tells something of the other peers' storage.</summary>
+    /// <summary>Under load, nearly every write includes sightings of the other peers' storage.</summary>
     [Fact]
-    public async Task An_append_with_sightings_takes_the_small_statement_and_stores_them()
+    public async Task An_append_with_sightings_uses_the_fast_path_and_stores_them()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -39,7 +41,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         PeerSighting[] seen = [];
         for (int i = 1; i <= 4; i++)
         {
-            // The third has nothing new to tell.
+            // The third write has no new sightings.
             seen = i == 3 ? seen : [new PeerSighting(new PeerId(2), new StorageMark(peer.StorageId, 1, i))];
             PeerWrite write = Write(peer, i, null, Entry(10 + i)) with { Sightings = i == 3 ? null : seen };
             Assert.Equal(i == 1 ? null : 10 + i, tails.AfterAppend(write));
@@ -54,7 +56,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         SightingsCodec.Decode(key, await QueryAsync<byte[]>($"SELECT sightings FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer}"));
 
     [Fact]
-    public async Task Writes_of_one_activation_follow_each_other()
+    public async Task Consecutive_writes_of_one_activation_all_commit()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -101,7 +103,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_entry_that_would_leave_a_gap_is_refused()
+    public async Task An_entry_that_would_leave_a_gap_is_rejected()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -113,11 +115,11 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
 
     [Theory]
     [InlineData(1, 3, 12, "another vote in the same term")]
-    [InlineData(1, 0, 12, "a vote taken back")]
+    [InlineData(1, 0, 12, "a withdrawn vote")]
     [InlineData(0, 2, 12, "a lower term")]
     [InlineData(1, 2, 11, "a lower commit index")]
     [InlineData(1, 2, 14, "a commit index above the last entry")]
-    public async Task A_hard_state_that_goes_back_is_refused(long term, long vote, long commit, string why)
+    public async Task A_hard_state_that_moves_backward_is_rejected(long term, long vote, long commit, string why)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -130,7 +132,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_vote_can_be_given_once_in_a_term_and_again_in_the_next()
+    public async Task A_vote_can_be_cast_once_per_term()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -141,7 +143,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_large_write_has_the_time_that_a_slow_disk_takes_for_it()
+    public async Task The_write_timeout_grows_with_the_size_of_the_write()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -149,7 +151,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         time.Asked.Clear();
         string data = new('x', 1 << 20);
         TimeSpan least = Options().WriteTimeout + TimeSpan.FromSeconds(8 / 2);
-        // One that is done before anybody waits for it asks for no time.
+        // Retry, because a write that completes before it is awaited creates no timer.
         for (int write = 1; write <= 3 && !time.Asked.Any(asked => asked >= least); write++)
             await database.WriteAsync(Write(peer, write, null, [.. Enumerable.Range(3 + (8 * write), 8).Select(index => Entry(index, data: data))]));
 
@@ -157,7 +159,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_write_number_out_of_order_is_refused()
+    public async Task An_out_of_order_write_sequence_number_is_rejected()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -169,7 +171,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_write_that_contradicts_itself_is_misuse()
+    public async Task An_inconsistent_write_throws_ArgumentException()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);

@@ -5,15 +5,18 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Telemetry;
 
-/// <summary>docs/events.md says what each log event means, with its level.</summary>
+/// <summary>Tests that <c>docs/events.md</c> documents each log event with its level.</summary>
 public sealed partial class EventsPageTests
 {
-    /// <summary>The silo and all packages: a new one is found here by itself. The tests have some of their files too.</summary>
+    /// <summary>
+    /// The assemblies of the silo and all packages, so that new packages are included automatically. The test assembly
+    /// is excluded because it shares some of their source files.
+    /// </summary>
     private static readonly Assembly[] Programs =
         [.. Directory.GetFiles(AppContext.BaseDirectory, "Coordinator.*.dll").Select(Assembly.LoadFrom).Except([typeof(EventsPageTests).Assembly])];
 
     [Fact]
-    public void The_page_explains_each_event_and_no_other()
+    public void The_events_page_documents_exactly_the_existing_events()
     {
         LoggerMessageAttribute[] events = [.. Programs.SelectMany(program => program.GetTypes())
             .SelectMany(type => type.GetMethods(BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
@@ -24,7 +27,7 @@ public sealed partial class EventsPageTests
         Dictionary<int, string> page = Row().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs/events.md")))
             .ToDictionary(row => int.Parse(row.Groups[1].ValueSpan, System.Globalization.CultureInfo.InvariantCulture), row => row.Groups[2].Value);
         Assert.Equal(events.Select(one => one.EventId), page.Keys.Order());
-        // Some have the level that the case asks for.
+        // Skip events whose level is chosen at run time.
         Assert.All(events.Where(one => one.Level != LogLevel.None), one => Assert.Equal($"{one.EventId} {one.Level}", $"{one.EventId} {page[one.EventId]}"));
     }
 

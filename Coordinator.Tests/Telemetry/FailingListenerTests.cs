@@ -6,14 +6,14 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Telemetry;
 
-/// <summary>What listens to a client's metrics and spans, and fails, changes nothing about its locks.</summary>
+/// <summary>Tests that a metrics or tracing listener that throws does not affect the client's locks.</summary>
 public sealed class FailingListenerTests
 {
-    // Other tests' clients have the same meter and the same source.
+    // Identifies this test's measurements, because the clients of other tests use the same meter and activity source.
     private static readonly AsyncLocal<bool> IsOwn = new();
 
     [Fact]
-    public async Task Of_metrics()
+    public async Task A_throwing_metrics_listener_does_not_affect_locks()
     {
         int failed = 0;
         using MeterListener listener = new()
@@ -41,7 +41,7 @@ public sealed class FailingListenerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Of_spans(bool atStart)
+    public async Task A_throwing_activity_listener_does_not_affect_locks(bool atStart)
     {
         TaskCompletionSource failed = new();
         string name = $"{Guid.NewGuid()}";
@@ -68,7 +68,7 @@ public sealed class FailingListenerTests
         }
     }
 
-    /// <summary>One client after the other has the lock, which each gives back.</summary>
+    /// <summary>Acquires and releases the same lock with two clients in turn.</summary>
     private static async Task TakeInTurnAsync(string name = "a")
     {
         IsOwn.Value = true;

@@ -10,22 +10,24 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Telemetry;
 
-/// <summary>All instruments of silos and clients, and those of the runtime that a silo tells too.</summary>
+/// <summary>
+/// Discovers all instruments of silos and clients, and the runtime instruments that a silo also exports.
+/// </summary>
 internal static class Instruments
 {
     private static readonly Type JobTelemetry = typeof(ScheduledJob).Assembly.GetType("Coordinator.Hosting.JobTelemetry", throwOnError: true)!;
 
     private static readonly string[] Own = [PeerMetrics.MeterName, ClientMetrics.Name, JobTelemetry.Namespace!];
 
-    /// <summary>One of each name, in order.</summary>
+    /// <summary>Returns Coordinator's own instruments, one per name, sorted by name.</summary>
     public static IReadOnlyList<Instrument> OfCoordinator() => [.. All().Where(instrument => Own.Contains(instrument.Meter.Name))];
 
-    /// <summary>What a scrape of a silo can have, and what a client's has.</summary>
+    /// <summary>Returns the names of all Prometheus series that a silo or client can export.</summary>
     public static IReadOnlySet<string> PrometheusSeries() => All().SelectMany(SeriesOf).ToHashSet();
 
     private static List<Instrument> All()
     {
-        // Other tests may make some meanwhile.
+        // Use a concurrent collection, because other tests can create instruments at the same time.
         ConcurrentQueue<Instrument> found = [];
         using MeterListener listener = new()
         {

@@ -5,11 +5,14 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Telemetry;
 
-/// <summary>docs/metrics.md lists each instrument that there is, with its unit and its name in Prometheus; and nobody looks for others.</summary>
+/// <summary>
+/// Tests that <c>docs/metrics.md</c> lists each instrument with its unit and Prometheus name, and that alerts and
+/// dashboards use only existing metrics.
+/// </summary>
 public sealed partial class MetricsPageTests
 {
     [Fact]
-    public void The_page_lists_all_instruments_and_no_other()
+    public void The_metrics_page_lists_exactly_the_existing_instruments()
     {
         string[] instruments = [.. Instruments.OfCoordinator()
             .Select(instrument => $"{instrument.Name} {UnitOf(instrument)} {PrometheusNames.Of(instrument)}")];
@@ -21,17 +24,17 @@ public sealed partial class MetricsPageTests
     [Theory]
     [InlineData("deploy/prometheus/alerts.yml", 15)]
     [InlineData("deploy/grafana/coordinator.json", 25)]
-    public void What_is_shipped_for_others_asks_for_metrics_that_there_are(string file, int atLeast)
+    public void Shipped_alerts_and_dashboards_query_only_existing_metrics(string file, int atLeast)
     {
         IReadOnlySet<string> series = Instruments.PrometheusSeries();
-        // Labels have no unit and no more than two words.
+        // Exclude label names, which have no unit and at most two words.
         string[] asked = [.. Asked().Matches(Read(file)).Select(match => match.Value).Distinct().Where(name => !IsLabel(name))];
         Assert.InRange(asked.Length, atLeast, 1000);
         Assert.Empty(asked.Except(series));
     }
 
     [Fact]
-    public void Each_alert_has_a_paragraph_on_what_to_do_and_each_paragraph_an_alert()
+    public void Every_alert_has_a_runbook_section_and_every_section_has_an_alert()
     {
         IEnumerable<string> alerts = Alert().Matches(Read("deploy/prometheus/alerts.yml")).Select(match => match.Groups[1].Value);
         Assert.NotEmpty(alerts);
@@ -45,7 +48,7 @@ public sealed partial class MetricsPageTests
     {
         ['{', .. var one, '}'] => one switch
         {
-            // Of a 1 that says yes.
+            // These units stay singular, mostly because the gauge is a 0 or 1 flag.
             "peer" or "leader" or "group" or "database" or "term" => one,
             "entry" => "entries",
             "loss" => "losses",

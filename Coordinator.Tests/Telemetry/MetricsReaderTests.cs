@@ -5,7 +5,9 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Telemetry;
 
-/// <summary>Alone: of several web hosts in a process only the latest one's requests are told.</summary>
+/// <summary>
+/// These tests run in isolation, because only the most recent web host in a process reports its request metrics.
+/// </summary>
 [Collection(Name)]
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class MetricsReaderTests : IDisposable
@@ -17,7 +19,7 @@ public sealed class MetricsReaderTests : IDisposable
     public void Dispose() => _meter.Dispose();
 
     [Fact]
-    public void It_measures_from_the_first_look_until_it_ends_and_not_before()
+    public void Instruments_are_enabled_only_while_a_reader_exists()
     {
         Histogram<double> durations = _meter.CreateHistogram<double>("a.request.duration", "s");
         Assert.False(durations.Enabled);
@@ -27,7 +29,7 @@ public sealed class MetricsReaderTests : IDisposable
     }
 
     [Fact]
-    public void Histograms_have_the_bounds_that_their_instruments_advise_and_count_what_is_at_a_bound_below_it()
+    public void Histograms_use_the_advised_bucket_boundaries_with_inclusive_upper_bounds()
     {
         Histogram<double> durations = _meter.CreateHistogram(
             "a.request.duration", "s", "How long.", null, new InstrumentAdvice<double> { HistogramBucketBoundaries = [0.5, 1] });
@@ -48,7 +50,7 @@ public sealed class MetricsReaderTests : IDisposable
     }
 
     [Fact]
-    public void Counters_add_up_by_tags_and_what_a_gauge_no_longer_tells_is_gone()
+    public void Counters_sum_by_tags_and_gauge_series_disappear_when_no_longer_reported()
     {
         Counter<long> losses = _meter.CreateCounter<long>("b.losses", "{loss}");
         List<Measurement<long>> peers = [new(1, new KeyValuePair<string, object?>("peer", 1)), new(0, new KeyValuePair<string, object?>("peer", 2))];
@@ -74,7 +76,7 @@ public sealed class MetricsReaderTests : IDisposable
     }
 
     [Fact]
-    public void However_many_values_a_tag_has_the_memory_is_bounded()
+    public void The_number_of_series_is_bounded_regardless_of_tag_cardinality()
     {
         Counter<long> many = _meter.CreateCounter<long>("a.many");
         using MetricsReader reader = Read();
@@ -84,7 +86,7 @@ public sealed class MetricsReaderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_answers_Prometheus_with_what_its_requests_take()
+    public async Task The_metrics_endpoint_reports_request_durations_in_Prometheus_format()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         HttpAnswer first = await silo.SendAsync("GET", "/metrics");

@@ -6,13 +6,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Telemetry;
 
-/// <summary>What arrives at a collector.</summary>
+/// <summary>Tests the data that an OTLP collector receives.</summary>
 public sealed class OtlpExportTests
 {
     [Theory]
     [InlineData("gzip")]
     [InlineData("none")]
-    public async Task What_is_sent_is_compressed_if_the_environment_says_so(string compression)
+    public async Task The_export_is_compressed_if_the_environment_requests_it(string compression)
     {
         var encodings = Channel.CreateUnbounded<string>();
         WebApplicationBuilder collecting = WebApplication.CreateSlimBuilder();
@@ -36,7 +36,7 @@ public sealed class OtlpExportTests
                 new("OTEL_BLRP_SCHEDULE_DELAY", "10"), new("OTEL_EXPORTER_OTLP_TIMEOUT", "60000"),
             ]),
             peers: 1);
-        // It logs where it listens.
+        // The sender logs its listen address at startup, which triggers an export.
         await using WebApplication sender = sending.Build();
         await sender.StartAsync();
 

@@ -15,7 +15,7 @@ public sealed class OtlpSettingsTests
     [InlineData("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://c:4318/v1/traces", "traces")]
     [InlineData("OTEL_METRICS_EXPORTER=otlp", "metrics")]
     [InlineData("OTEL_METRICS_EXPORTER=console,otlp", "metrics")]
-    public void A_signal_is_sent_if_somebody_has_said_where_to(string environment, string sent)
+    public void A_signal_is_exported_only_if_an_endpoint_or_exporter_is_configured(string environment, string sent)
     {
         OtlpSettings settings = Read(environment);
         string[] sends = [settings.SendsMetrics ? "metrics" : "", settings.SendsTraces ? "traces" : "", settings.SendsLogs ? "logs" : ""];
@@ -28,7 +28,7 @@ public sealed class OtlpSettingsTests
     [InlineData("OTEL_EXPORTER_OTLP_ENDPOINT=c:4317", "http://collector:4317")]
     [InlineData("OTEL_EXPORTER_OTLP_ENDPOINT=grpc://c:4317", "http://collector:4317")]
     [InlineData("OTEL_TRACES_EXPORTER=zipkin", "otlp or none")]
-    public void What_can_not_work_is_named_with_what_is_allowed(string environment, string allowed)
+    public void An_invalid_setting_is_reported_with_the_allowed_values(string environment, string allowed)
     {
         OtlpSettings settings = Read(environment);
         Assert.False(settings.SendsAny);

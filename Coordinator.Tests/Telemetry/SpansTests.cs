@@ -32,7 +32,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task A_native_request_is_a_span_of_the_silo_in_the_clients_in_the_callers()
+    public async Task Native_request_creates_a_server_span_under_the_client_span_under_the_caller_span()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address.ToString());
@@ -49,14 +49,14 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task What_an_application_reports_by_itself_every_few_seconds_is_no_span()
+    public async Task Periodic_instance_reports_create_no_span()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address.ToString());
         await client.Configuration.CountGroupsAsync(CancellationToken.None);
         using Activity caller = _callers.StartActivity("work")!;
         ClusterRequest report = new() { ReportInstance = new ReportInstance { Instance = "a", Name = "a", Prefix = "shop/" } };
-        // The silo of this test keeps no instances.
+        // This test's silo does not support instance reports, so the call fails.
         await Record.ExceptionAsync(() => client.Configuration.AskAboutInstancesAsync("shop/", report, CancellationToken.None));
         Assert.Null(await client.Configuration.GetAsync("missing"));
 
@@ -64,7 +64,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task A_request_without_a_trace_or_with_one_that_cannot_be_read_begins_its_own()
+    public async Task Request_with_a_missing_or_malformed_trace_parent_starts_a_new_trace()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         using WireTestClient client = await silo.ConnectAsync();
@@ -83,7 +83,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task A_request_over_http_is_a_span_of_its_route_in_the_callers_and_a_look_at_the_health_is_none()
+    public async Task Http_request_creates_a_child_span_named_after_its_route_and_a_health_check_creates_none()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         using Activity caller = _callers.StartActivity("work")!;
@@ -95,14 +95,16 @@ public sealed class SpansTests : IDisposable
 
         async Task SendAsync(string path)
         {
-            // As a program of another language does it: HttpClient would add a span of its own.
+            // Set the header manually, as a client in another language would. HttpClient would add its own span.
             using HttpRequestMessage request = new(HttpMethod.Get, path);
             request.Headers.Add("traceparent", caller.Id);
             using HttpResponseMessage response = await silo.Client.SendAsync(request);
         }
     }
 
-    /// <summary>A server's span ends after its answer has been read.</summary>
+    /// <summary>
+    /// Waits for the spans to end, because a server span can end after the client has read the response.
+    /// </summary>
     private async Task<Activity[]> EndedAsync(Activity caller, int count)
     {
         using CancellationTokenSource patience = new(HttpTestSilo.Patience);

@@ -3,13 +3,13 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Testing;
 
-/// <summary>What a team's own tests do to a client: it stands still, is cut off, or doesn't hear an answer.</summary>
+/// <summary>Tests the client faults that the test kit can inject: pauses, disconnections and lost responses.</summary>
 public sealed class ClientFaultTests
 {
     private static readonly TimeSpan OverTtl = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task A_paused_holder_loses_the_lock_and_finds_out_when_it_goes_on()
+    public async Task Paused_holder_loses_the_lock_and_detects_the_loss_when_it_resumes()
     {
         await using TestCluster cluster = new();
         CoordinatorClient worker = cluster.CreateClient("worker");
@@ -28,7 +28,7 @@ public sealed class ClientFaultTests
 
         Assert.True(next.FencingToken > held.FencingToken);
         Assert.True(store.Admits(next));
-        // It stands still, and believes what it believed.
+        // The paused client still believes that it holds the lock.
         Assert.True(held.IsHeld);
         Assert.False(store.Admits(held));
         Assert.Equal(0, told);
@@ -42,7 +42,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task A_handle_that_a_cut_off_client_has_given_back_by_itself_is_disposed_of_though_no_time_passes()
+    public async Task Handle_that_a_disconnected_client_released_automatically_is_disposed_without_advancing_time()
     {
         await using TestCluster cluster = new();
         CoordinatorClient worker = cluster.CreateClient("worker");
@@ -55,7 +55,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Two_that_hold_permits_together_write_in_turn_until_both_are_replaced()
+    public async Task Fence_admits_two_concurrent_permit_holders_until_both_are_replaced()
     {
         await using TestCluster cluster = new();
         TestFence store = new();
@@ -71,7 +71,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Code_beside_a_paused_client_goes_on_where_it_stood_before_it_hears_of_the_loss()
+    public async Task Code_of_a_paused_client_resumes_before_it_is_notified_of_the_loss()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -98,7 +98,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task A_short_pause_costs_nothing()
+    public async Task Short_pause_does_not_lose_the_lock()
     {
         await using TestCluster cluster = new();
         CoordinatorClient worker = cluster.CreateClient();
@@ -112,7 +112,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Who_is_cut_off_hears_of_the_loss_before_anybody_else_has_the_lock()
+    public async Task Disconnected_holder_detects_the_loss_before_another_client_gets_the_lock()
     {
         await using TestCluster cluster = new();
         CoordinatorClient worker = cluster.CreateClient();
@@ -138,7 +138,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task A_command_whose_answer_is_lost_is_done_once()
+    public async Task Command_whose_response_is_lost_is_applied_once()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -156,7 +156,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task What_is_given_back_at_the_end_of_a_test_waits_for_no_time()
+    public async Task Disposing_paused_and_disconnected_clients_does_not_require_advancing_time()
     {
         await using TestCluster cluster = new();
         await using CoordinatorClient paused = cluster.CreateClient();
@@ -171,7 +171,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task A_lease_of_a_paused_owner_goes_to_another()
+    public async Task Lease_of_a_paused_owner_can_be_acquired_by_another_client()
     {
         await using TestCluster cluster = new();
         LeaseHandle held = await cluster.CreateClient().Leases.AcquireAsync("job", "one", TimeSpan.FromSeconds(10));
@@ -187,7 +187,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task A_handle_of_another_cluster_is_refused()
+    public async Task Handle_or_client_of_another_cluster_is_rejected()
     {
         await using TestCluster one = new();
         await using TestCluster other = new();
@@ -197,7 +197,7 @@ public sealed class ClientFaultTests
         Assert.Throws<ArgumentException>(() => one.Pause(real));
     }
 
-    /// <summary>Lets time pass until the call has ended, as its own time-out would at the latest.</summary>
+    /// <summary>Advances time far enough for the call to complete or time out.</summary>
     private static async Task<T> WithTimeAsync<T>(TestCluster cluster, Task<T> call)
     {
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));

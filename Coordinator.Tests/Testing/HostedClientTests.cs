@@ -10,11 +10,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Testing;
 
-/// <summary>Applications that make their client themselves, at the test's cluster.</summary>
+/// <summary>Tests applications that create their own client and connect it to the test cluster.</summary>
 public sealed class HostedClientTests
 {
     [Fact]
-    public async Task An_applications_own_client_is_connected_and_its_leader_service_stops_before_another_begins()
+    public async Task Application_client_connects_and_its_leader_service_stops_before_the_next_one_starts()
     {
         await using TestCluster cluster = new();
         List<string> log = [];
@@ -30,9 +30,9 @@ public sealed class HostedClientTests
         Assert.Equal("second ends", log[^1]);
     }
 
-    /// <summary>As WebApplicationFactory starts Program.cs: in a thread of its own.</summary>
+    /// <summary>Starts the program on its own thread, as WebApplicationFactory starts Program.cs.</summary>
     [Fact]
-    public async Task A_program_that_the_test_starts_reads_its_settings_from_the_tests_cluster()
+    public async Task Program_started_by_the_test_reads_its_settings_from_the_test_cluster()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -54,7 +54,7 @@ public sealed class HostedClientTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_leader_service_that_hands_over_ends_and_its_instance_campaigns_again(bool returns)
+    public async Task Leader_service_that_hands_over_stops_and_its_instance_campaigns_again(bool returns)
     {
         await using TestCluster cluster = new();
         List<string> log = [];
@@ -80,7 +80,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task A_leader_service_that_returns_when_it_is_asked_to_let_go_campaigns_again()
+    public async Task Leader_service_that_returns_on_a_release_request_campaigns_again()
     {
         await using TestCluster cluster = new();
         List<string> log = [];
@@ -97,7 +97,8 @@ public sealed class HostedClientTests
 
         static async Task UntilAskedAsync(HoldingHandle leadership, CancellationToken stopping)
         {
-            // It goes on within the cancellation, before the service's own token is cancelled.
+            // The continuation runs synchronously inside the cancellation callback, before the service's own token is
+            // canceled.
             TaskCompletionSource asked = new();
             using CancellationTokenRegistration registration = leadership.ReleaseRequested.Register(asked.SetResult);
             await asked.Task;
@@ -105,7 +106,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task Hosts_that_are_disposed_of_without_being_stopped_log_no_fault()
+    public async Task Hosts_that_are_disposed_without_being_stopped_log_no_error()
     {
         RecordedLog log = new();
         for (int i = 0; i < 20; i++)
@@ -119,7 +120,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task Who_stands_by_where_several_lead_never_waits_so_long_that_operators_are_warned()
+    public async Task Standby_of_a_multi_leader_service_never_waits_long_enough_to_trigger_the_long_wait_warning()
     {
         await using TestCluster cluster = new();
         CoordinatorClient others = cluster.CreateClient(configure: options => options.SessionTtl = TimeSpan.FromHours(1));
@@ -130,7 +131,7 @@ public sealed class HostedClientTests
             .PostConfigure<CoordinatorClientOptions>(options => options.SessionTtl = TimeSpan.FromHours(1)));
         await standby.StartAsync();
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(16));
-        // An entry brings the log's time up to date.
+        // Write an entry to bring log time up to date.
         await others.Configuration.PutAsync("a", "b");
 
         TimeSpan waited = Assert.Single((await others.Semaphores.DescribeAsync("work"))!.Waiters).Waited;
@@ -141,7 +142,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task A_client_that_refuses_deadlocks_stands_by_for_a_leader_who_waits_for_it()
+    public async Task Standby_wait_is_not_rejected_as_a_deadlock_when_the_leader_waits_for_the_standby()
     {
         await using TestCluster cluster = new();
         CoordinatorClient leader = cluster.CreateClient(configure: options => options.RefusesDeadlocks = true);
@@ -163,10 +164,10 @@ public sealed class HostedClientTests
         Func<HoldingHandle, CancellationToken, Task>? work = null)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        // The application's own lines.
+        // The application's own setup.
         builder.Services.AddCoordinatorClient(options => options.Endpoints.Add("http://coordinator.example:7400"));
         services(builder.Services);
-        // The test's.
+        // The test's overrides.
         builder.Services.PostConfigure<CoordinatorClientOptions>(cluster.Connect);
         builder.Services.AddSingleton<TimeProvider>(cluster.Time);
         builder.Services.AddSingleton<Action<string>>(what => tell($"{name} {what}"));
@@ -183,7 +184,7 @@ public sealed class HostedClientTests
     {
         IHost host = Build(cluster, name, tell, services => services.AddLeaderService<Worker>("work"), log, work);
         await host.StartAsync();
-        // Its service campaigns by itself, and the one that is started next has to come after it.
+        // The service campaigns in the background. Wait for it, so that the next host queues behind it.
         using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
         while (!await TakesPartAsync(host.Services.GetRequiredService<CoordinatorClient>()))
         {

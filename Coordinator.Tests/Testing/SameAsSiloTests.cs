@@ -4,11 +4,13 @@ using Coordinator.Tests.Integrations;
 
 namespace Coordinator.Tests.Testing;
 
-/// <summary>The same calls, with the same answers, at the test kit's cluster and at a silo that serves a group in PostgreSQL.</summary>
+/// <summary>
+/// Verifies that the test kit's cluster and a real silo on PostgreSQL return the same results for the same calls.
+/// </summary>
 public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGroup>
 {
     [Fact]
-    public async Task The_kits_cluster_answers_as_a_silo_does()
+    public async Task Test_cluster_returns_the_same_results_as_a_real_silo()
     {
         await using TestCluster cluster = new();
         CoordinatorClientOptions options = new() { Endpoints = [served.Address], SessionTtl = TimeSpan.FromMinutes(2) };
@@ -20,7 +22,7 @@ public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGr
         Assert.InRange(real.Count, 25, 100);
     }
 
-    /// <summary>Nothing in it needs time to pass.</summary>
+    /// <summary>Runs a sequence of calls and records their results. None of the calls needs time to advance.</summary>
     private static async Task<List<string>> TalkAsync(CoordinatorClient one, CoordinatorClient other)
     {
         List<string> said = [];
@@ -89,7 +91,7 @@ public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGr
         async Task SayAsync(Func<Task> refused)
         {
             Exception e = await Assert.ThrowsAnyAsync<Exception>(refused);
-            // Tokens, sessions and times differ.
+            // Omit the message, because tokens, session ids and times differ.
             Say($"{e.GetType().Name} {(e as CoordinatorException)?.Code}");
         }
     }

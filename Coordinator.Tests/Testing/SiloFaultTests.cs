@@ -3,13 +3,13 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Testing;
 
-/// <summary>What a team's own tests do to the cluster.</summary>
+/// <summary>Tests the cluster faults that the test kit can inject.</summary>
 public sealed class SiloFaultTests
 {
     private static readonly TimeSpan Failover = TimeSpan.FromSeconds(5);
 
     [Fact]
-    public async Task A_leader_that_is_cut_off_is_replaced_and_the_lock_stays()
+    public async Task Partitioned_leader_is_replaced_and_the_lock_stays_held()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -33,7 +33,7 @@ public sealed class SiloFaultTests
     }
 
     [Fact]
-    public async Task A_crashed_leader_is_replaced_and_comes_back_with_what_it_has_stored()
+    public async Task Crashed_leader_is_replaced_and_restarts_with_its_stored_state()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -52,7 +52,7 @@ public sealed class SiloFaultTests
     }
 
     [Fact]
-    public async Task A_cluster_that_is_away_for_a_while_costs_no_lock_and_one_that_is_away_for_long_does()
+    public async Task Lock_survives_a_short_cluster_outage_but_not_a_long_one()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient(configure: options => options.SessionTtl = TimeSpan.FromSeconds(30));
@@ -77,7 +77,7 @@ public sealed class SiloFaultTests
     }
 
     [Fact]
-    public async Task A_watch_goes_on_over_the_loss_of_its_silo_with_nothing_missing()
+    public async Task Watch_resumes_after_the_loss_of_its_silo_without_missing_changes()
     {
         await using TestCluster cluster = new();
         CoordinatorClient writer = cluster.CreateClient();
@@ -109,7 +109,7 @@ public sealed class SiloFaultTests
     [Theory]
     [InlineData(1)]
     [InlineData(5)]
-    public async Task A_cluster_has_as_many_silos_as_it_was_made_with(int silos)
+    public async Task Cluster_has_the_configured_number_of_silos(int silos)
     {
         await using TestCluster cluster = new(new TestClusterOptions { Silos = silos });
         Assert.Equal(silos, (await cluster.CreateClient().Cluster.DescribeAsync()).Peers.Count);
@@ -119,6 +119,6 @@ public sealed class SiloFaultTests
     [Theory]
     [InlineData(0)]
     [InlineData(8)]
-    public void A_number_of_silos_that_is_out_of_range_is_refused(int silos) => Assert.Contains(
+    public void Silo_count_out_of_range_is_rejected(int silos) => Assert.Contains(
         "from 1 to 7", Assert.Throws<ArgumentOutOfRangeException>(() => new TestCluster(new TestClusterOptions { Silos = silos })).Message, StringComparison.Ordinal);
 }

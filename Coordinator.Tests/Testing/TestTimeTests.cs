@@ -4,11 +4,13 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Testing;
 
-/// <summary>Time passes only by the test, and waits for all that it sets off.</summary>
+/// <summary>
+/// Verifies that time advances only when the test advances it, and that advancing waits for all work that it triggers.
+/// </summary>
 public sealed class TestTimeTests
 {
     [Fact]
-    public async Task Everything_that_was_due_has_happened_in_its_order_and_at_its_time()
+    public async Task Advancing_time_runs_all_due_work_in_order_and_at_its_due_time()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -23,7 +25,7 @@ public sealed class TestTimeTests
         Assert.Equal(start + TimeSpan.FromSeconds(7), cluster.Time.GetUtcNow());
         Assert.DoesNotContain(workers, worker => worker.IsCompleted);
 
-        // Each step is a lock, a write and an await of other work before the next delay begins.
+        // Each step acquires a lock, writes and awaits other work before the next delay begins.
         async Task WorkAsync(string name, int seconds)
         {
             while (true)
@@ -37,7 +39,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task A_wait_ends_at_its_time_and_not_before()
+    public async Task Wait_times_out_exactly_at_its_deadline()
     {
         await using TestCluster cluster = new();
         LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a");
@@ -50,7 +52,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task A_call_that_needs_time_which_nobody_lets_pass_says_so()
+    public async Task Call_that_needs_time_to_advance_fails_with_a_hint_if_the_test_never_advances_it()
     {
         await using TestCluster cluster = new(new TestClusterOptions { StandstillTimeout = TimeSpan.FromSeconds(2) });
         CoordinatorClient client = cluster.CreateClient();
@@ -65,7 +67,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Time_can_move_by_itself_while_all_wait_and_then_stands_still()
+    public async Task Time_advances_automatically_up_to_the_configured_limit_while_all_work_is_waiting()
     {
         await using TestCluster cluster = new(new TestClusterOptions
         {
@@ -76,7 +78,7 @@ public sealed class TestTimeTests
         CoordinatorClient other = cluster.CreateClient();
         Assert.Null(await other.Locks.TryAcquireAsync("a", TimeSpan.FromSeconds(30)));
 
-        // It never ends by itself.
+        // This wait has no timeout.
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => other.Locks.AcquireAsync("a"));
 
         Assert.True(held.IsHeld);
@@ -84,7 +86,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task The_time_can_be_moved_without_waiting_for_anybody()
+    public async Task Time_can_be_advanced_without_waiting_for_pending_work()
     {
         await using TestCluster cluster = new();
         LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a");
@@ -96,7 +98,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Whoever_blocks_its_thread_for_a_moment_is_waited_for_also_beside_one_that_was_blocked_for_long()
+    public async Task Advancing_waits_for_a_briefly_blocked_thread_even_after_another_was_blocked_for_long()
     {
         await using TestCluster cluster = new();
         using ManualResetEventSlim released = new();
@@ -123,7 +125,7 @@ public sealed class TestTimeTests
     [InlineData("in the pool")]
     [InlineData("after a task")]
     [InlineData("in the framework's context")]
-    public async Task Work_whose_thread_loses_its_processor_on_the_way_is_waited_for(string where)
+    public async Task Advancing_waits_for_work_whose_thread_is_preempted(string where)
     {
         using SlowThreads before = new(atEntering: where != "after a task");
         await using TestCluster cluster = new();
@@ -148,7 +150,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task What_the_loss_of_a_lock_sets_off_is_waited_for_too()
+    public async Task Advancing_waits_for_work_triggered_by_the_loss_of_a_lock()
     {
         using SlowThreads threads = new(atEntering: true);
         await using TestCluster cluster = new();
@@ -172,7 +174,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Work_of_which_nothing_is_heard_holds_time_up_for_a_moment_only()
+    public async Task Untracked_work_delays_advancing_only_briefly()
     {
         AsyncLocal<bool> other = new() { Value = true };
         TaskCompletionSource[] steps = [.. Enumerable.Range(0, 80).Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];
@@ -187,7 +189,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public void A_test_that_blocks_its_thread_works_too() => LoseLock();
+    public void Test_cluster_works_in_a_synchronous_test() => LoseLock();
 
     private static void LoseLock()
     {
@@ -201,10 +203,10 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Fifty_clusters_at_a_time_do_not_disturb_each_other()
+    public async Task Fifty_concurrent_clusters_do_not_affect_each_other()
     {
         long[][] tokens = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => Task.Run(FailOverAsync)));
-        // The same in each: nothing depends on real time or on the others.
+        // The tokens are identical because no cluster depends on real time or on another cluster.
         Assert.All(tokens, all => Assert.Equal(tokens[0], all));
 
         static async Task<long[]> FailOverAsync()
@@ -221,8 +223,9 @@ public sealed class TestTimeTests
     }
 
     /// <summary>
-    /// Lets threads stand still where they enter the test's execution context, or leave it, as if they had lost their processor. Values are told of
-    /// that in the order in which they were set: so one that is made before the cluster is told first.
+    /// Simulates preemption by pausing threads when they enter or leave the test's execution context. AsyncLocal values
+    /// are notified in the order in which they were set, so an instance that is created before the cluster is notified
+    /// first.
     /// </summary>
     private sealed class SlowThreads : IDisposable
     {

@@ -129,7 +129,7 @@ internal sealed class EarlierProgram
         }
         catch (Win32Exception e)
         {
-            return $"{_commit[..7]} is built from the repository's history, and git does not run: {e.Message}";
+            return $"{_commit[..7]} must be built from the repository's history, but git could not be started: {e.Message}";
         }
     }
 
@@ -137,13 +137,13 @@ internal sealed class EarlierProgram
     {
         (int code, string output) = await TryRunAsync(words);
         if (code != 0)
-            throw new InvalidOperationException($"{string.Join(' ', words)} ended with {code}:\n{output}");
+            throw new InvalidOperationException($"{string.Join(' ', words)} exited with code {code}:\n{output}");
     }
 
     private static async Task<(int Code, string Output)> TryRunAsync(params string[] words)
     {
         ProcessStartInfo info = new(words[0], words[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
-        // What `dotnet test` sets for its own build is not for this one.
+        // The MSBuild variables that `dotnet test` sets for its own build must not affect this build.
         foreach (string name in Environment.GetEnvironmentVariables().Cast<DictionaryEntry>().Select(variable => (string)variable.Key))
         {
             if (name.StartsWith("MSBuild", StringComparison.OrdinalIgnoreCase))

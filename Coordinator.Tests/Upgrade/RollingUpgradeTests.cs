@@ -9,8 +9,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Upgrade;
 
 /// <summary>
-/// Silos of the first release and of this program in one cluster: they are replaced one by one, there and back, under load.
-/// COORDINATOR_UPGRADES sets how often.
+/// Runs silos of the first release and of this build in one cluster, and upgrades and rolls them back one at a time
+/// under load. COORDINATOR_UPGRADES sets the number of rounds.
 /// </summary>
 [Collection(SiloProcessesOfTwoReleases.Name)]
 [Trait("Category", "Long")]
@@ -20,7 +20,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     private const string Kept = "kept/through/it/all";
 
     [UpgradeFact]
-    public async Task A_clusters_silos_are_replaced_and_nothing_is_lost()
+    public async Task Rolling_upgrade_and_rollback_of_cluster_silos_loses_nothing()
     {
         string earlier = await EarlierProgram.FirstRelease.FolderAsync();
         RunningCluster cluster = new() { ProgramFolder = earlier };
@@ -43,7 +43,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
-    public async Task Orleans_silos_are_replaced_and_nothing_is_lost()
+    public async Task Rolling_upgrade_and_rollback_of_Orleans_silos_loses_nothing()
     {
         string earlier = await EarlierProgram.FirstRelease.FolderAsync();
         OrleansCluster cluster = new() { ProgramFolder = earlier };
@@ -57,7 +57,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 cluster.Start(silo);
                 await cluster.UntilSpreadAsync(3);
             },
-            // They take long, and in the other host all go back.
+            // Roll back only one silo by default. Orleans silos restart slowly, and the cluster host's test rolls back
+            // all of them.
             back: RunSize.Of("COORDINATOR_UPGRADES", 1) == 1 ? 1 : cluster.Urls.Length);
         }
         finally
@@ -66,15 +67,18 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         }
     }
 
-    /// <param name="replace">Stops a silo, starts it with another program, and ends when the cluster is whole again.</param>
-    /// <param name="back">So many silos go back to the earlier program; null: all.</param>
+    /// <summary>Upgrades and rolls back the silos under load.</summary>
+    /// <param name="replace">
+    /// Restarts a silo with another build and completes when the cluster is complete again.
+    /// </param>
+    /// <param name="back">The number of silos to roll back, or null for all.</param>
     private async Task ThereAndBackAsync(string earlier, string[] urls, Func<int, string, Task> replace, int? back = null)
     {
         CoordinatorClient Connect() => new(new CoordinatorClientOptions
         {
             Endpoints = urls,
             RequestTimeout = TimeSpan.FromSeconds(60),
-            // Its holder gives a lock up by itself when it has not been heard for so long.
+            // A holder gives up its lock if its session is not confirmed within this time.
             SessionTtl = TimeSpan.FromSeconds(60),
         });
         await using ChaosLoad load = new(Connect, seed: 1, "upgraded", pauseMaxMs: 150);
@@ -113,7 +117,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Whoever was replaced leads next: so each program leads the other one's silos.</summary>
+    /// <summary>Makes the replaced silo the leader, so that each version leads silos of the other version.</summary>
     internal static async Task LeadAsync(RunningCluster cluster, int silo)
     {
         if (await cluster.LeaderAsync(silo) == silo)

@@ -7,7 +7,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Upgrade;
 
-/// <summary>What the first release has stored opens whole in this one, and goes on.</summary>
+/// <summary>Verifies that this build opens the first release's data completely and can continue to use it.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -15,11 +15,12 @@ public sealed class StoredDataTests
 {
     private static readonly HttpClient Http = new();
 
-    /// <param name="words">Of the command line, beside the data folder.</param>
+    /// <summary>Opens the data folder.</summary>
+    /// <param name="words">Command-line arguments in addition to the data folder.</param>
     [Theory]
     [InlineData]
     [InlineData("--Coordinator:Host", "Embedded")]
-    public async Task A_data_folder_of_an_embedded_host_opens_whole(params string[] words)
+    public async Task Data_folder_of_an_embedded_host_opens_with_all_its_state(params string[] words)
     {
         using SiloHome home = new();
         await StoredData.MakeFolderAsync(home, StoredData.Embedded);
@@ -30,14 +31,14 @@ public sealed class StoredDataTests
             await GoOnAsync(home.Address);
             await silo.StopAsync();
         }
-        // As this program has stored it.
+        // Restart on the data as this build has stored it.
         await using SiloProcess again = SiloProcess.Start(home, words);
         await again.ReadyAsync();
         Assert.Equal("later", await Http.GetStringAsync(new Uri(home.Address, "/v1/config/app/colour")));
     }
 
     [Fact]
-    public async Task The_schema_stays_until_the_upgrade_is_confirmed_and_the_next_start_takes_its_step()
+    public async Task Schema_is_migrated_only_at_the_first_start_after_the_upgrade_is_confirmed()
     {
         const string Version = "SELECT max(version)::bigint FROM coordinator.schema_version";
         using SiloHome home = new();
@@ -89,7 +90,7 @@ public sealed class StoredDataTests
     }
 
     [Fact]
-    public async Task The_database_of_an_embedded_host_opens_whole_in_the_Orleans_host()
+    public async Task Database_of_an_embedded_host_opens_with_all_its_state_in_the_Orleans_host()
     {
         PostgresServer server = new();
         await server.InitializeAsync();
@@ -112,7 +113,7 @@ public sealed class StoredDataTests
     }
 
     [Fact]
-    public async Task The_databases_of_a_cluster_open_whole()
+    public async Task Databases_of_a_cluster_open_with_all_their_state()
     {
         RunningCluster cluster = new();
         try
@@ -131,21 +132,23 @@ public sealed class StoredDataTests
     }
 
     [Fact]
-    public async Task A_snapshot_file_becomes_a_new_cluster_with_all_settings()
+    public async Task Snapshot_file_restores_to_a_new_cluster_with_all_settings()
     {
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(home, "--restore", StoredData.PathOf("embedded.snapshot"));
         await silo.ReadyAsync();
         string[] answers = await File.ReadAllLinesAsync(StoredData.PathOf("embedded.answers"));
         JsonNode saved = JsonNode.Parse(answers[Array.IndexOf(answers, "/v1/config?prefix=") + 1])!;
-        // A key that is bound to a session ends with it, and no session outlives a restore.
+        // A session-bound key is deleted with its session, and no session survives a restore.
         string[] kept = [.. saved["entries"]!.AsArray().Where(entry => entry!["sessionId"] is null).Select(entry => entry!.ToJsonString())];
         JsonNode restored = JsonNode.Parse(await Http.GetStringAsync(new Uri(home.Address, "/v1/config?prefix=")))!;
         Assert.Equal(kept, restored["entries"]!.AsArray().Select(entry => entry!.ToJsonString()));
         Assert.True(kept.Length >= 5);
     }
 
-    /// <summary>Who has waited since is granted the lock when its holder lets go, with a higher token.</summary>
+    /// <summary>
+    /// Asserts that the stored waiter is granted the lock, with a higher token, when the stored holder releases it.
+    /// </summary>
     private static async Task GoOnAsync(Uri silo)
     {
         JsonElement held = await GetAsync(silo, "/v1/locks/orders/1");

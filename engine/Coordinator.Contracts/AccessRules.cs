@@ -2,37 +2,38 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Contracts;
 
-/// <summary>The part of <see cref="CommandRules"/> that is about the access policy and tokens.</summary>
+/// <summary>The part of <see cref="CommandRules"/> that validates access policies and access tokens.</summary>
 public static class AccessRules
 {
-    /// <summary>Most roles of a policy, and most bindings.</summary>
+    /// <summary>The maximum number of roles in a policy. The same limit applies to bindings.</summary>
     public const int RolesMax = 1000;
 
-    /// <summary>Most grants of all roles together.</summary>
+    /// <summary>The maximum total number of permission grants across all roles.</summary>
     public const int GrantsMax = 10_000;
 
-    /// <summary>Most identities and groups of all bindings together.</summary>
+    /// <summary>The maximum total number of identities and groups across all bindings.</summary>
     public const int BoundMax = 100_000;
 
-    /// <summary>Most changes that the audit log keeps.</summary>
+    /// <summary>The maximum number of changes that the audit log can retain.</summary>
     public const int AuditKeptMax = 1_000_000;
 
-    /// <summary>Of an access token that ends by itself.</summary>
+    /// <summary>The maximum lifetime of an access token that expires.</summary>
     public static readonly TimeSpan TokenLifeMax = TimeSpan.FromDays(3660);
 
-    /// <summary>Of a token's SHA-256 hash.</summary>
+    /// <summary>The length of a token's SHA-256 hash, in bytes.</summary>
     public const int HashBytes = 32;
 
-    /// <summary>The end of the year 9999: later times can't be written as a date.</summary>
+    /// <summary>The end of the year 9999 in Unix milliseconds. Later times cannot be formatted as a date.</summary>
     public const long UnixMsMax = 253_402_300_799_999;
 
-    /// <summary>Most groups that an identity is in, as a silo tells them.</summary>
+    /// <summary>The maximum number of groups that a silo can report for one identity.</summary>
     public const int GroupsMax = 256;
 
     private const string OperatorsName = "operator";
 
     /// <summary>
-    /// How records call somebody. Whoever gives out names may give the operator's to somebody else, who is not to be taken for the operator.
+    /// Returns the name under which an identity appears in records. An identity provider can issue the name "operator"
+    /// to an ordinary user, so that name gets a suffix to distinguish it from the real operator.
     /// </summary>
     public static string RecordedName(Identity who)
     {
@@ -40,28 +41,29 @@ public static class AccessRules
         return who is { Name: OperatorsName, Operator: false } ? $"{OperatorsName} (by name alone)" : who.Name;
     }
 
-    /// <summary>Null when the policy can be taken; otherwise why not.</summary>
+    /// <summary>Validates an access policy.</summary>
+    /// <returns>The validation error, or <see langword="null"/> if the policy is valid.</returns>
     public static (ErrorCode Code, string Message)? Check(AccessPolicy? policy)
     {
         if (policy is null)
             return Invalid("The access policy is missing.");
         if (policy.Version < 0)
-            return Invalid("The version of an access policy may not be negative.");
+            return Invalid("The access policy version must not be negative.");
         if (policy.AuditKept is < 0 or > AuditKeptMax)
-            return Invalid($"The audit log keeps 0 to {AuditKeptMax} changes, not {policy.AuditKept}.");
+            return Invalid($"The audit log can retain 0 to {AuditKeptMax} changes, but the policy specifies {policy.AuditKept}.");
         if (policy.Roles.Count > RolesMax || policy.Bindings.Count > RolesMax)
-            return Invalid($"An access policy has at most {RolesMax} roles and as many bindings.");
+            return Invalid($"An access policy can have at most {RolesMax} roles and {RolesMax} bindings.");
         if (policy.Roles.Sum(role => role.Grants.Count) > GrantsMax)
-            return Invalid($"The roles of an access policy have at most {GrantsMax} grants together.");
+            return Invalid($"The roles of an access policy can have at most {GrantsMax} grants in total.");
         if (policy.Bindings.Sum(binding => binding.Identities.Count + binding.Groups.Count) > BoundMax)
-            return Invalid($"The bindings of an access policy name at most {BoundMax} identities and groups together.");
+            return Invalid($"The bindings of an access policy can list at most {BoundMax} identities and groups in total.");
         var names = new HashSet<string>(StringComparer.Ordinal);
         foreach (AccessRole role in policy.Roles)
         {
             if ((CheckText("role", role.Name) ?? CheckGrants(role)) is { } problem)
                 return problem;
             if (!names.Add(role.Name))
-                return Invalid($"The role \"{role.Name}\" is there twice.");
+                return Invalid($"The role \"{role.Name}\" is defined more than once.");
         }
         foreach (AccessBinding binding in policy.Bindings)
         {
@@ -76,33 +78,36 @@ public static class AccessRules
         if (identity is null)
             return null;
         if (identity.Groups.Count > GroupsMax)
-            return Invalid($"The identity \"{identity.Name}\" is in {identity.Groups.Count} groups; at most {GroupsMax} are looked at.");
+            return Invalid($"The identity \"{identity.Name}\" is a member of {identity.Groups.Count} groups, but the maximum is {GroupsMax}.");
         return CheckLabel("identity", identity.Name) ?? CheckLabel("address", identity.Address) ?? CheckAll("group", identity.Groups);
     }
 
     internal static (ErrorCode, string)? Check(CreateAccessToken create) =>
-        create.Hash.Length != HashBytes ? Invalid($"A token's hash has {create.Hash.Length} bytes; it must have {HashBytes}.")
-        : create.Groups.Count > GroupsMax ? Invalid($"A token gives at most {GroupsMax} groups.")
-        : create.CreatedUnixMs < 0 || create.ExpiresUnixMs < 0 ? Invalid("The times of a token may not be negative.")
+        create.Hash.Length != HashBytes ? Invalid($"The token hash must be {HashBytes} bytes long, but is {create.Hash.Length}.")
+        : create.Groups.Count > GroupsMax ? Invalid($"An access token can have at most {GroupsMax} groups.")
+        : create.CreatedUnixMs < 0 || create.ExpiresUnixMs < 0 ? Invalid("The creation and expiration times of an access token must not be negative.")
         : CheckText("identity", create.Identity) ?? CheckAll("group", create.Groups) ?? CheckLabel("note", create.Note);
 
-    /// <summary>Not for apply: tokens with such times may be in logs.</summary>
+    /// <summary>
+    /// Validates the upper bound of a token's times. This check must not run when an entry is applied, because existing
+    /// logs can contain tokens that exceed the bound.
+    /// </summary>
     internal static (ErrorCode, string)? CheckTimes(CreateAccessToken? create) =>
-        Math.Max(create?.CreatedUnixMs ?? 0, create?.ExpiresUnixMs ?? 0) > UnixMsMax ? Invalid("The times of a token end with the year 9999.") : null;
+        Math.Max(create?.CreatedUnixMs ?? 0, create?.ExpiresUnixMs ?? 0) > UnixMsMax ? Invalid("The creation and expiration times of an access token must not be later than the year 9999.") : null;
 
     private static (ErrorCode, string)? CheckGrants(AccessRole role)
     {
         foreach (AccessGrant grant in role.Grants)
         {
             if (grant.Permissions.Count == 0)
-                return Invalid($"A grant of the role \"{role.Name}\" has no permission.");
+                return Invalid($"A grant of the role \"{role.Name}\" has no permissions.");
             if (grant.Permissions.Any(permission => permission == Permission.None || !Enum.IsDefined(permission))
                 || grant.Kinds.Any(kind => !Enum.IsDefined(kind)))
             {
-                return Invalid($"A grant of the role \"{role.Name}\" has a permission or a kind that this version does not know.");
+                return Invalid($"A grant of the role \"{role.Name}\" has a permission or a resource kind that this version does not support.");
             }
             if (ResourceName.PrefixProblem(grant.Prefix) is { } problem)
-                return (ErrorCode.InvalidName, $"A grant of the role \"{role.Name}\": {problem}");
+                return (ErrorCode.InvalidName, $"A grant of the role \"{role.Name}\" has an invalid prefix: {problem}");
         }
         return null;
     }
@@ -110,9 +115,9 @@ public static class AccessRules
     private static (ErrorCode, string)? CheckBinding(AccessBinding binding, HashSet<string> roles)
     {
         if (!roles.Contains(binding.Role))
-            return Invalid($"A binding gives the role \"{binding.Role}\", which the policy does not have.");
+            return Invalid($"A binding refers to the role \"{binding.Role}\", which the policy does not define.");
         if (binding.Identities.Count + binding.Groups.Count == 0 && !binding.Everybody)
-            return Invalid($"A binding gives the role \"{binding.Role}\" to nobody.");
+            return Invalid($"A binding for the role \"{binding.Role}\" has no identities or groups.");
         return CheckAll("identity", binding.Identities) ?? CheckAll("group", binding.Groups);
     }
 
@@ -127,10 +132,10 @@ public static class AccessRules
     }
 
     private static (ErrorCode, string)? CheckText(string field, string text) =>
-        text.Length == 0 ? Invalid($"The name of a {field} is empty.") : CheckLabel(field, text);
+        text.Length == 0 ? Invalid($"The {field} name must not be empty.") : CheckLabel(field, text);
 
     private static (ErrorCode, string)? CheckLabel(string field, string text) =>
-        ResourceName.LabelProblem(text) is { } problem ? Invalid($"{field}: {problem}") : null;
+        ResourceName.LabelProblem(text) is { } problem ? Invalid($"Invalid {field}: {problem}") : null;
 
     internal static (ErrorCode, string) Invalid(string message) => (ErrorCode.InvalidRequest, message);
 }

@@ -2,7 +2,7 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Contracts;
 
-/// <summary>Of commands that change the configuration.</summary>
+/// <summary>Validates commands that change the configuration.</summary>
 public static partial class CommandRules
 {
     private static (ErrorCode, string)? CheckPut(Command command, PutConfig put)
@@ -10,13 +10,13 @@ public static partial class CommandRules
         if (put.Value.Length > Limits.ValueBytesMax)
         {
             return (ErrorCode.ValueTooLarge,
-                $"The value has {put.Value.Length} bytes; at most {Limits.ValueBytesMax} are kept.");
+                $"The value is {put.Value.Length} bytes long, but the maximum is {Limits.ValueBytesMax}.");
         }
 
         if (ResourceName.LabelProblem(put.ContentType) is { } problem)
-            return Invalid($"content type: {problem}");
+            return Invalid($"Invalid content type: {problem}");
         if (put.BindSession && command.SessionId == 0)
-            return Invalid("A key can only be bound to the session that puts it, and the request names none.");
+            return Invalid("The key cannot be bound to a session because the request does not specify one.");
         return CheckExpected(put.ExpectedVersion, put.ExpectedModifyRevision) ?? CheckName(put.Key);
     }
 
@@ -24,10 +24,10 @@ public static partial class CommandRules
         CheckExpected(delete.ExpectedVersion, delete.ExpectedModifyRevision) ?? CheckName(delete.Key);
 
     private static (ErrorCode, string)? CheckExpected(long version, long modifyRevision) =>
-        version < 0 || modifyRevision < 0 ? Invalid("An expected version or revision may not be negative.") : null;
+        version < 0 || modifyRevision < 0 ? Invalid("The expected version or revision must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckRevision(long revision) =>
-        revision < 1 ? Invalid($"{revision} is no revision: they count from 1.") : null;
+        revision < 1 ? Invalid($"{revision} is not a valid revision. Revisions start at 1.") : null;
 
     private static (ErrorCode, string)? CheckRollBack(RollBackConfig rollBack) =>
         CheckPrefix(rollBack.Prefix) ?? CheckRevision(rollBack.Revision);
@@ -37,11 +37,11 @@ public static partial class CommandRules
         Transaction transaction = command.Transaction;
         int operations = transaction.Compares.Count + transaction.Then.Count + transaction.Else.Count;
         if (operations == 0)
-            return Invalid("The transaction neither compares nor does anything.");
+            return Invalid("The transaction has no comparisons and no operations.");
         if (operations > Limits.TransactionOperationsMax)
         {
             return (ErrorCode.TooManyOperations,
-                $"The transaction has {operations} compares and operations; at most {Limits.TransactionOperationsMax} are done.");
+                $"The transaction has {operations} comparisons and operations, but the maximum is {Limits.TransactionOperationsMax}.");
         }
 
         foreach (Compare compare in transaction.Compares)
@@ -52,21 +52,22 @@ public static partial class CommandRules
         return CheckBranch(command, transaction.Then) ?? CheckBranch(command, transaction.Else) ?? CheckSize(transaction);
     }
 
-    // Last: the size of what is nested without end would be computed without end.
+    // This check runs last, after nested transactions were rejected, because computing the size recurses to any nesting
+    // depth.
     private static (ErrorCode, string)? CheckSize(Transaction transaction) =>
         transaction.CalculateSize() is var bytes && bytes > Limits.RequestBytesMax
-            ? (ErrorCode.RequestTooLarge, $"The transaction has {bytes} bytes; at most {Limits.RequestBytesMax} are taken.")
+            ? (ErrorCode.RequestTooLarge, $"The transaction is {bytes} bytes long, but the maximum is {Limits.RequestBytesMax}.")
             : null;
 
     private static (ErrorCode, string)? CheckCompare(Compare compare)
     {
         if (!Enum.IsDefined(compare.Relation))
-            return Invalid($"Relation {(int)compare.Relation} of a compare is unknown.");
+            return Invalid($"A comparison uses the unknown relation {(int)compare.Relation}.");
         return compare.TargetCase switch
         {
-            Compare.TargetOneofCase.None => Invalid($"The compare of '{compare.Key}' says not with what."),
+            Compare.TargetOneofCase.None => Invalid($"The comparison for '{compare.Key}' does not specify what to compare."),
             Compare.TargetOneofCase.Exists when compare.Relation is CompareRelation.Less or CompareRelation.Greater =>
-                Invalid("A key exists or does not exist: neither is less or greater than the other."),
+                Invalid("An existence comparison cannot use the less-than or greater-than relation."),
             _ => CheckName(compare.Key),
         };
     }
@@ -80,9 +81,9 @@ public static partial class CommandRules
                 return problem;
             if (WrittenBy(operation) is not { } write)
                 continue;
-            // One revision holds one change of a key, so that what a key was at a revision is never in doubt.
+            // A revision contains at most one change per key, so a key's value at any revision is unambiguous.
             if (written.Exists(other => Overlap(write, other)))
-                return (ErrorCode.DuplicateKey, $"A branch of the transaction writes '{write.Text}' twice.");
+                return (ErrorCode.DuplicateKey, $"A branch of the transaction writes '{write.Text}' more than once.");
             written.Add(write);
         }
         return null;
@@ -97,18 +98,18 @@ public static partial class CommandRules
                 when operation.Delete.HasExpectedVersion || operation.Delete.HasExpectedModifyRevision => MisplacedExpectation,
             ConfigOperation.OperationOneofCase.Delete => CheckName(operation.Delete.Key),
             ConfigOperation.OperationOneofCase.DeletePrefix when operation.DeletePrefix.Prefix.Length == 0 =>
-                Invalid("A prefix of keys to delete may not be empty."),
+                Invalid("The prefix of the keys to delete must not be empty."),
             ConfigOperation.OperationOneofCase.DeletePrefix => CheckPrefix(operation.DeletePrefix.Prefix),
             ConfigOperation.OperationOneofCase.Get => CheckName(operation.Get.Key),
             ConfigOperation.OperationOneofCase.Transaction =>
-                (ErrorCode.NestedTransaction, "A transaction may not hold another one."),
-            _ => Invalid("An operation of the transaction does nothing that this version knows."),
+                (ErrorCode.NestedTransaction, "Transactions cannot be nested."),
+            _ => Invalid("The transaction contains an operation that is empty or is not supported by this version."),
         };
 
     private static bool HasExpectation(PutConfig put) => put.HasExpectedVersion || put.HasExpectedModifyRevision;
 
     private static (ErrorCode, string)? MisplacedExpectation =>
-        Invalid("What a transaction expects is said by its compares, not by its operations.");
+        Invalid("An operation in a transaction cannot have an expected version or revision. Use a comparison instead.");
 
     private static (string Text, bool IsPrefix)? WrittenBy(ConfigOperation operation) => operation.OperationCase switch
     {

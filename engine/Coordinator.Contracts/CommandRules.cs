@@ -1,42 +1,45 @@
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// What must hold of a command whatever the state. Client, silo and replica ask the same question, so that a command
-/// refused by one is refused by all.
+/// Validates commands independently of the replicated state. The client, the silo and the replica use the same checks,
+/// so all of them reject the same commands.
 /// </summary>
 public static partial class CommandRules
 {
     private const long MicrosecondsPerTick = TimeSpan.TicksPerMicrosecond;
 
     /// <summary>
-    /// The value of a lock that is held at least for a time. Programs that don't know of such a time refuse a lock with a value, and
-    /// would otherwise let others in too soon.
+    /// The value that marks a lock with a minimum hold time. Versions without minimum hold times reject a lock that has
+    /// a value. Without the marker, they would grant the lock to another session too early.
     /// </summary>
     public const string HeldAtLeastValue = "at least";
 
-    /// <summary>Bytes of a session's nonce, when it has one.</summary>
+    /// <summary>The length of a session's optional nonce, in bytes.</summary>
     public const int NonceBytes = 16;
 
-    /// <summary>Wait of an acquire until it is granted, cancelled, or its session ends.</summary>
+    /// <summary>
+    /// The wait time of an acquire that waits until it is granted or canceled, or until its session ends.
+    /// </summary>
     public const long UnboundedWait = -1;
 
-    /// <summary>Bytes of a peer's storage id.</summary>
+    /// <summary>The length of a peer's storage ID, in bytes.</summary>
     public const int StorageIdBytes = 16;
 
-    /// <summary>Most peers that one change is about.</summary>
+    /// <summary>The maximum number of peers in one membership change.</summary>
     public const int PeerChangesMax = 16;
 
     public static readonly long TtlMinUs = Limits.TtlMin.Ticks / MicrosecondsPerTick;
     public static readonly long TtlMaxUs = Limits.TtlMax.Ticks / MicrosecondsPerTick;
     public static readonly long WaitMaxUs = Limits.WaitMax.Ticks / MicrosecondsPerTick;
 
-    /// <summary>Null when <paramref name="command"/> may be applied; otherwise why not.</summary>
+    /// <summary>Validates a command.</summary>
+    /// <returns>The validation error, or <see langword="null"/> if <paramref name="command"/> can be applied.</returns>
     public static (ErrorCode Code, string Message)? Check(Command command)
     {
         if (command.SessionId < 0 || command.RequestId < 0 || command.AnsweredBelow < 0)
-            return Invalid("No id of a session or a request may be negative.");
+            return Invalid("Session IDs and request IDs must not be negative.");
         if (ResourceName.LabelProblem(command.Caller) is { } callerProblem)
-            return Invalid($"caller: {callerProblem}");
+            return Invalid($"Invalid caller: {callerProblem}");
         if (AccessRules.Check(command.Identity) is { } identityProblem)
             return identityProblem;
         return command.OperationCase switch
@@ -71,51 +74,54 @@ public static partial class CommandRules
             Command.OperationOneofCase.PutAccessPolicy => OutsideSession(command) ?? AccessRules.Check(command.PutAccessPolicy.Policy),
             Command.OperationOneofCase.CreateAccessToken => OutsideSession(command) ?? AccessRules.Check(command.CreateAccessToken),
             Command.OperationOneofCase.EndAccessToken => OutsideSession(command)
-                ?? (command.EndAccessToken.TokenId > 0 ? null : Invalid($"{command.EndAccessToken.TokenId} is no token's id.")),
+                ?? (command.EndAccessToken.TokenId > 0 ? null : Invalid($"{command.EndAccessToken.TokenId} is not a valid access token ID.")),
             Command.OperationOneofCase.PutJob => InSession(command) ?? JobRules.Check(command.PutJob),
             Command.OperationOneofCase.ChangeJob => JobRules.Check(command.ChangeJob),
-            _ => Invalid("The command has no operation, or one that this version does not know."),
+            _ => Invalid("The command has no operation, or its operation is not supported by this version."),
         };
     }
 
     /// <summary>
-    /// As <see cref="Check"/>, for a command that comes from outside: only a leader proposes gathered keep-alives, whose
-    /// as_of_us is believed, the passing of time, feature levels and checks of the state; and the group's peers are the
-    /// operator's business.
+    /// Validates a command from a client, with the rules of <see cref="Check"/> and additional restrictions.
     /// </summary>
+    /// <remarks>
+    /// Only a leader can propose batched keep-alives (whose <c>as_of_us</c> is trusted), time advances, feature levels
+    /// and state checks. Only the operator can change the membership.
+    /// </remarks>
     public static (ErrorCode Code, string Message)? CheckFromClient(Command command) =>
         command.OperationCase is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime
             or Command.OperationOneofCase.ChangePeers
             or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.CheckState
-            ? Invalid($"{command.OperationCase} is not for clients.")
+            ? Invalid($"Clients cannot send {command.OperationCase} commands.")
             : Check(command) ?? CheckAnswered(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
 
-    // Nobody can have the answer to a request before making it; believed, it would drop results that are still needed.
+    // A client cannot have received the response to a request that it has not sent yet. Trusting such an acknowledgment
+    // would discard results that are still needed.
     private static (ErrorCode, string)? CheckAnswered(Command command) => command.AnsweredBelow <= command.RequestId
         ? null
-        : Invalid("Only answers to requests before this one can have arrived, and its own request id has to be given with that.");
+        : Invalid("A request can acknowledge only the responses to earlier requests, and must include its own request ID to do so.");
 
     private static (ErrorCode, string)? OutsideSession(Command command) =>
-        command.SessionId == 0 ? null : Invalid($"{command.OperationCase} is no request of a session, and may not name one.");
+        command.SessionId == 0 ? null : Invalid($"{command.OperationCase} must not specify a session.");
 
     private static (ErrorCode, string)? InSession(Command command) =>
-        command.SessionId != 0 ? null : Invalid($"{command.OperationCase} needs a session.");
+        command.SessionId != 0 ? null : Invalid($"{command.OperationCase} requires a session.");
 
     private static (ErrorCode, string)? CheckCreate(CreateSession create)
     {
         if (create.Nonce.Length is not (0 or NonceBytes))
-            return Invalid($"The nonce has {create.Nonce.Length} bytes; it must have {NonceBytes}, or none.");
+            return Invalid($"The nonce must be empty or {NonceBytes} bytes long, but is {create.Nonce.Length}.");
         if (create.TtlUs < TtlMinUs || create.TtlUs > TtlMaxUs)
         {
             return (ErrorCode.InvalidTtl,
-                $"A TTL of {create.TtlUs} µs is not between {TtlMinUs} (0.5 s) and {TtlMaxUs} (1 day).");
+                $"The TTL must be between {TtlMinUs} µs (0.5 s) and {TtlMaxUs} µs (1 day), but is {create.TtlUs} µs.");
         }
 
-        return ResourceName.LabelProblem(create.Metadata) is { } problem ? Invalid($"metadata: {problem}") : null;
+        return ResourceName.LabelProblem(create.Metadata) is { } problem ? Invalid($"Invalid metadata: {problem}") : null;
     }
 
     private static (ErrorCode, string)? CheckKeepAlive(KeepAlive keepAlive) =>
-        keepAlive.AsOfUs < 0 ? Invalid("The time of gathered keep-alives may not be negative.") : null;
+        keepAlive.AsOfUs < 0 ? Invalid("The time of a keep-alive batch must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckCancel(Command command)
     {
@@ -126,21 +132,21 @@ public static partial class CommandRules
             CancelWait.TargetOneofCase.EntryIndex => cancel.EntryIndex > 0,
             _ => false,
         };
-        return hasTarget ? null : Invalid("A cancel names another request, by its request id or by the index of its entry.");
+        return hasTarget ? null : Invalid("A cancellation must identify another request by its request ID or its log index.");
     }
 
     private static (ErrorCode, string)? CheckPeers(ChangePeers change)
     {
         if (change.Changes.Count is 0 or > PeerChangesMax)
-            return Invalid($"{change.Changes.Count} peers are to change; 1 to {PeerChangesMax} can at once.");
+            return Invalid($"A membership change must include 1 to {PeerChangesMax} peers, but includes {change.Changes.Count}.");
         var peers = new HashSet<long>();
         foreach (PeerChange one in change.Changes)
         {
             long peer = PeerOf(one);
             if (peer <= 0 || peer == long.MaxValue)
-                return Invalid($"{peer} is no peer id.");
+                return Invalid($"{peer} is not a valid peer ID.");
             if (!peers.Add(peer))
-                return Invalid($"Peer {peer} is to change twice.");
+                return Invalid($"Peer {peer} appears more than once in the membership change.");
             if (one.Add is { } add && CheckAdd(add) is { } problem)
                 return problem;
         }
@@ -157,15 +163,15 @@ public static partial class CommandRules
     };
 
     private static (ErrorCode, string)? CheckAdd(AddPeer add) =>
-        add.StorageId.Length != StorageIdBytes ? Invalid($"The storage id has {add.StorageId.Length} bytes; it must have {StorageIdBytes}.")
-        : ResourceName.LabelProblem(add.Silo) is { } problem ? Invalid($"silo: {problem}")
+        add.StorageId.Length != StorageIdBytes ? Invalid($"The storage ID must be {StorageIdBytes} bytes long, but is {add.StorageId.Length}.")
+        : ResourceName.LabelProblem(add.Silo) is { } problem ? Invalid($"Invalid server name: {problem}")
         : null;
 
     private static (ErrorCode, string)? CheckRaise(RaiseFeatureLevel raise) =>
         raise.Level < 1 ? Invalid("The feature level must be at least 1.") : null;
 
     private static (ErrorCode, string)? CheckCheck(CheckState check) =>
-        check.VerifiedIndex < 0 ? Invalid("The verified index may not be negative.") : null;
+        check.VerifiedIndex < 0 ? Invalid("The verified index must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckName(string name) =>
         ResourceName.Problem(name) is { } problem ? (ErrorCode.InvalidName, problem) : null;

@@ -2,81 +2,86 @@ using System.Globalization;
 
 namespace Coordinator.Contracts;
 
-/// <summary>What each refusal by the replicated state means, for a person: where a result carries only its code.</summary>
+/// <summary>
+/// Provides readable messages for the errors of the replicated state, whose results contain only an error code.
+/// </summary>
 public static class ErrorText
 {
-    /// <summary>Empty for <see cref="ErrorCode.Ok"/>.</summary>
+    /// <summary>Returns the message for an error code, or an empty string for <see cref="ErrorCode.Ok"/>.</summary>
     public static string Of(ErrorCode code) => code switch
     {
         ErrorCode.Ok => "",
-        ErrorCode.Unauthenticated => "Nobody has said who asks: send an access token (Authorization: Bearer …), or a client certificate.",
-        ErrorCode.PermissionDenied => "The access policy does not let this identity do that.",
-        ErrorCode.TokenNotFound => "There is no such access token; it may have been ended.",
-        ErrorCode.TooManyTokens => "There are as many access tokens as may be: end some.",
-        ErrorCode.QuotaExceeded => "This would exceed a quota.",
-        ErrorCode.SessionNotFound => "The session has ended, or never was. What it held is released: create a new one.",
+        ErrorCode.Unauthenticated => "The request is not authenticated. Send an access token (Authorization: Bearer …) or a client certificate.",
+        ErrorCode.PermissionDenied => "The access policy does not allow this identity to perform the operation.",
+        ErrorCode.TokenNotFound => "The access token does not exist. It may have been revoked.",
+        ErrorCode.TooManyTokens => "The maximum number of access tokens has been reached. Revoke unused tokens.",
+        ErrorCode.QuotaExceeded => "The request would exceed a quota.",
+        ErrorCode.SessionNotFound => "The session has ended or does not exist. Its locks have been released. Create a new session.",
         ErrorCode.LockNotAcquired => "Another session holds the lock.",
-        ErrorCode.LockNotHeld => "This session does not hold the lock, or not with this token.",
-        ErrorCode.LockAlreadyHeld => "This session holds the lock already.",
-        ErrorCode.LockNotFound => "Nobody holds the lock or waits for it.",
-        ErrorCode.KeyNotFound => "There is no such key.",
-        ErrorCode.RequestIdStale => "The answer to this request id was said to have arrived: its result is no longer kept.",
-        ErrorCode.TooManyWaiters => "Too many requests wait for the lock already.",
-        ErrorCode.TooManyHoldings => "The session holds and waits for as many resources as it may.",
-        ErrorCode.TooManyOpenRequests => "The session has too many requests whose answers it has not confirmed.",
-        ErrorCode.TooManySessions => "The group has as many sessions as it may.",
-        ErrorCode.NotWaiting => "The request neither waits nor holds anything.",
-        ErrorCode.RequestMismatch => "The request id was used before, for another operation.",
-        ErrorCode.PeerNotFound => "There is no such peer, or it is not of the kind that the change needs.",
-        ErrorCode.PeerChangeRefused => "The change does not fit the present peers.",
-        ErrorCode.PeerChangeInProgress => "Another change of peers is not finished; ask again.",
-        ErrorCode.PeerNotCaughtUp => "The learner lags too far behind to vote; ask again.",
-        ErrorCode.SiloNotFound => "There is no such silo in the cluster.",
-        ErrorCode.SiloUnreachable => "The silo is not reached, or not ready; ask again.",
-        ErrorCode.QuorumAtRisk => "Of the voters after this change too few answer now.",
-        ErrorCode.ReplicaBehind => "This replica has not come as far as the caller has seen; ask another, or again.",
-        ErrorCode.RolledBack => "The caller has seen a later state than the group has: a database went back in time, or what the caller has seen is another cluster's or group's.",
-        ErrorCode.TooManyWatches => "As many watches as may be are open; end one first.",
-        ErrorCode.Compacted => "The revision is no longer kept: it was compacted.",
-        ErrorCode.RevisionInFuture => "The revision is above the group's.",
-        ErrorCode.ConditionFailed => "The key is not at the version or revision that was expected.",
-        ErrorCode.TooManyKeys => "So many keys cannot change in one revision: take a longer prefix.",
-        ErrorCode.TooManyBoundKeys => "As many keys as may be are bound to the session.",
-        ErrorCode.AnswerTooLarge => "The values that the transaction reads are too large for one answer.",
-        ErrorCode.ConfigurationFull => "The group is as large as it may be: delete, release or end something first, or have more groups.",
-        ErrorCode.LimitMismatch => "The semaphore has another limit, as long as anyone holds it or waits for it; set-limit changes that.",
-        ErrorCode.UpgradeInProgress => "Another shared holder upgrades, or has the right to: release, and acquire exclusively.",
+        ErrorCode.LockNotHeld => "This session does not hold the lock, or the fencing token does not match.",
+        ErrorCode.LockAlreadyHeld => "This session already holds the lock.",
+        ErrorCode.LockNotFound => "The lock has no holders and no waiters.",
+        ErrorCode.KeyNotFound => "The key does not exist.",
+        ErrorCode.RequestIdStale => "The result for this request ID is no longer stored because the client has already acknowledged the response.",
+        ErrorCode.TooManyWaiters => "Too many requests are already waiting for the lock.",
+        ErrorCode.TooManyHoldings => "The session has reached the maximum number of resources that it can hold or wait for.",
+        ErrorCode.TooManyOpenRequests => "The session has too many requests with unacknowledged responses.",
+        ErrorCode.TooManySessions => "The group has reached the maximum number of sessions.",
+        ErrorCode.NotWaiting => "The request is not waiting and holds no grant.",
+        ErrorCode.RequestMismatch => "The request ID was already used for a different operation.",
+        ErrorCode.PeerNotFound => "The peer does not exist or does not have the role that the change requires.",
+        ErrorCode.PeerChangeRefused => "The membership change is not valid for the current peers.",
+        ErrorCode.PeerChangeInProgress => "Another membership change is in progress. Try again later.",
+        ErrorCode.PeerNotCaughtUp => "The learner is too far behind to become a voter. Try again later.",
+        ErrorCode.SiloNotFound => "The server is not a member of the cluster.",
+        ErrorCode.SiloUnreachable => "The server is unreachable or not ready. Try again later.",
+        ErrorCode.QuorumAtRisk => "The change would put the quorum at risk because too few of the resulting voters are responding.",
+        ErrorCode.ReplicaBehind => "This replica is behind the state that the caller has already seen. Try again, or use another server.",
+        ErrorCode.RolledBack => "The caller has seen a later state than the group has. Either a database was rolled back, or the caller's position is from another cluster or group.",
+        ErrorCode.TooManyWatches => "The maximum number of open watches has been reached. Close a watch first.",
+        ErrorCode.Compacted => "The revision has been compacted and is no longer available.",
+        ErrorCode.RevisionInFuture => "The revision is later than the group's current revision.",
+        ErrorCode.ConditionFailed => "The key does not have the expected version or revision.",
+        ErrorCode.TooManyKeys => "The request changes too many keys for one revision. Use a longer prefix.",
+        ErrorCode.TooManyBoundKeys => "The session has reached the maximum number of bound keys.",
+        ErrorCode.AnswerTooLarge => "The values that the transaction reads are too large for one response.",
+        ErrorCode.ConfigurationFull => "The group has reached its size limit. Delete keys, release locks or end sessions, or use more groups.",
+        ErrorCode.LimitMismatch => "The semaphore is in use with a different limit. Use the same limit, or change it with set-limit.",
+        ErrorCode.UpgradeInProgress => "Another reader is upgrading or holds the upgradeable lock. Release the read lock, then acquire the write lock.",
         ErrorCode.DeadlockDetected =>
-            "The wait would close a cycle of sessions that wait for each other: release something first.",
-        ErrorCode.LeaseNotFound => "The lease was released or has expired, or never was.",
-        ErrorCode.CandidateNotFound => "That session does not wait for the election.",
-        ErrorCode.TooManyLeases => "The group has as many leases as it may.",
-        ErrorCode.HoldingAmbiguous => "The session holds several that fit, with different permits: say which.",
-        ErrorCode.TooManyReentries => "The session has entered the lock as often as it may.",
-        ErrorCode.SnapshotInProgress => "This silo sends a snapshot to somebody else; ask again when that is done.",
-        ErrorCode.MemberNotUpgraded => "This needs a higher feature level: upgrade all silos, then confirm the upgrade.",
+            "Waiting would cause a deadlock between sessions. Release a lock first.",
+        ErrorCode.LeaseNotFound => "The lease was released, has expired or does not exist.",
+        ErrorCode.CandidateNotFound => "The specified session is not a candidate in the election.",
+        ErrorCode.TooManyLeases => "The group has reached the maximum number of leases.",
+        ErrorCode.HoldingAmbiguous => "The session holds several matching grants with different permit counts. Specify the number of permits.",
+        ErrorCode.TooManyReentries => "The session has reached the maximum number of times that it can reenter the lock.",
+        ErrorCode.SnapshotInProgress => "This server is already sending a snapshot to another caller. Try again later.",
+        ErrorCode.MemberNotUpgraded => "The request requires a higher feature level. Upgrade all servers, then confirm the upgrade.",
         ErrorCode.GrantsHeldBack =>
-            "The group was restored, or its database has lost changes, and it grants nothing until all who held something before must have noticed: wait, or ask again later.",
-        ErrorCode.JobNotFound => "There is no such job: no instance has put it, or it was removed.",
-        ErrorCode.JobInUse => "The job runs, or instances that run now have it in their code: they would put it again.",
+            "The group was restored or its database lost changes. It grants no locks during a grace period, so that former holders can detect the loss. Wait, or try again later.",
+        ErrorCode.JobNotFound => "The job does not exist. It was never registered, or it was removed.",
+        ErrorCode.JobInUse => "The job is running, or running instances define it and would register it again.",
         ErrorCode.JobPaused => "The job is paused.",
-        ErrorCode.RunNotDue => "The run is not due yet, by the clock of the leader's silo; or it has to wait before it is started again.",
-        ErrorCode.RunAlreadyStarted => "This run of the job, or a later one, was started already.",
-        ErrorCode.ScheduleReplaced => "Another schedule of the job is in force.",
-        ErrorCode.TooManyJobs => "There are as many jobs as may be, and all are in use; or this session follows as many as it may.",
-        ErrorCode.ReleaseNotFound => "There is no release of these settings.",
-        ErrorCode.ReleaseRefused => "An instance can't run with these settings.",
-        ErrorCode.ReleaseNotChecked => "No instance has checked these settings.",
-        ErrorCode.ReleaseInProgress => "Another release of these settings is out for some instances: publish or drop it first.",
-        _ => $"Refused: {code}.",
+        ErrorCode.RunNotDue => "The run is not due yet according to the leader's clock, or its retry delay has not elapsed.",
+        ErrorCode.RunAlreadyStarted => "This run of the job, or a later run, has already been started.",
+        ErrorCode.ScheduleReplaced => "The job's schedule has been replaced by another schedule.",
+        ErrorCode.TooManyJobs => "The group has reached the maximum number of jobs and all are in use, or this session has registered the maximum number of jobs.",
+        ErrorCode.ReleaseNotFound => "There is no rollout for these settings.",
+        ErrorCode.ReleaseRefused => "An instance rejected these settings.",
+        ErrorCode.ReleaseNotChecked => "No instance has validated these settings.",
+        ErrorCode.ReleaseInProgress => "Another rollout of these settings is in progress on some instances. Publish or drop it first.",
+        _ => $"The request was rejected with the error {code}.",
     };
 
-    /// <summary>The answer's message. Where a time was asked for of which nothing is known any more, it says from when on something is.</summary>
+    /// <summary>
+    /// Returns the message of a query response. If the requested time was compacted, the message includes the earliest
+    /// available time.
+    /// </summary>
     public static string WithOldestTime(QueryAnswer answer)
     {
         ArgumentNullException.ThrowIfNull(answer);
         return answer is { Error: ErrorCode.Compacted, RevisionUnixMs: > 0 }
-            ? $"{answer.Message} The oldest time that is known is {TextOf(answer.RevisionUnixMs)}."
+            ? $"{answer.Message} The earliest available time is {TextOf(answer.RevisionUnixMs)}."
             : answer.Message;
     }
 

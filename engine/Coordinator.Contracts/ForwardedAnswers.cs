@@ -1,9 +1,9 @@
 namespace Coordinator.Contracts;
 
-/// <summary>Answers to what another silo was asked for.</summary>
+/// <summary>Creates responses to requests that another silo forwarded.</summary>
 public static class ForwardedAnswers
 {
-    /// <summary>The last one, instead of what was asked for.</summary>
+    /// <summary>Creates a final response that reports a failure.</summary>
     public static ForwardedAnswer Failed(ErrorCode code, string message) =>
         new() { Failure = new Failure { Code = code, Message = message }, Last = true };
 }

@@ -3,26 +3,32 @@ using System.Text;
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Which group a name belongs to: by its namespace, the part before the first '/', or the whole name if there is none. All
-/// silos and clients of a cluster must agree for as long as it lives, so this never changes.
+/// Maps a name to its group by its namespace, which is the part before the first '/', or the whole name if it has no
+/// '/'.
 /// </summary>
+/// <remarks>
+/// All silos and clients must agree on the mapping for the lifetime of a cluster, so the algorithm must never change.
+/// </remarks>
 public static class GroupOfName
 {
     private const ulong OffsetBasis = 14_695_981_039_346_656_037;
     private const ulong Prime = 1_099_511_628_211;
 
-    /// <summary>0 to <paramref name="groups"/> - 1.</summary>
-    /// <param name="name">A valid name, of any kind of resource.</param>
-    /// <param name="groups">Of the cluster; at least 1.</param>
+    /// <summary>Returns the group of a name, from 0 to <paramref name="groups"/> - 1.</summary>
+    /// <param name="name">A valid name of any kind of resource.</param>
+    /// <param name="groups">The number of groups in the cluster, at least 1.</param>
     public static int Of(string name, int groups)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(groups, 1);
         return groups == 1 ? 0 : (int)(Hash(Namespace(name)) % (ulong)groups);
     }
 
-    /// <summary>Null: names that begin so are in several groups.</summary>
-    /// <param name="prefix">With a '/' it holds the whole namespace of all names that begin with it.</param>
-    /// <param name="groups">Of the cluster; at least 1.</param>
+    /// <summary>
+    /// Returns the group of all names that start with a prefix, or <see langword="null"/> if those names can be in
+    /// several groups.
+    /// </summary>
+    /// <param name="prefix">The prefix. If it contains a '/', it includes the complete namespace.</param>
+    /// <param name="groups">The number of groups in the cluster, at least 1.</param>
     public static int? OfPrefix(string prefix, int groups) =>
         groups == 1 || prefix.Contains('/') ? Of(prefix, groups) : null;
 
@@ -32,7 +38,8 @@ public static class GroupOfName
         return slash < 0 ? name : name.AsSpan(0, slash);
     }
 
-    // FNV-1a of the UTF-8 bytes, then MurmurHash3's finalizer: FNV alone leaves the low bits of short names alike.
+    // FNV-1a over the UTF-8 bytes, followed by the MurmurHash3 finalizer. FNV alone distributes the low bits of short
+    // names poorly.
     private static ulong Hash(ReadOnlySpan<char> text)
     {
         Span<byte> bytes = stackalloc byte[Limits.NameBytesMax];

@@ -1,13 +1,19 @@
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Which group serves a request. Invariant: all names in it belong to that group (rule 21); one that names nothing has to
-/// say which. Asked by the silo, whatever a client has worked out, about requests whose names have been checked.
+/// Determines which group serves a request. All names in a request must belong to that group (rule 21), and a request
+/// without names must specify the group.
 /// </summary>
+/// <remarks>
+/// The silo calls this after it has validated the names, regardless of the group that the client computed.
+/// </remarks>
 public static class GroupRules
 {
-    /// <param name="said">The group that the request says it is for; null: it leaves that to its names.</param>
-    /// <param name="groups">Of the cluster; at least 1.</param>
+    /// <summary>Determines the group that serves a request.</summary>
+    /// <param name="said">
+    /// The group that the request specifies, or <see langword="null"/> to derive the group from its names.
+    /// </param>
+    /// <param name="groups">The number of groups in the cluster, at least 1.</param>
     public static GroupRoute Route(Command command, int? said, int groups) =>
         groups == 1 ? Alone(said) : Route(NamesOf(command), said, groups);
 
@@ -19,12 +25,13 @@ public static class GroupRules
     public static GroupRoute Route(Watch watch, int? said, int groups) =>
         groups == 1 ? Alone(said) : Route(NamesOf(watch), said, groups);
 
-    /// <summary>Null: the cluster has such a group.</summary>
+    /// <summary>Validates a group number.</summary>
+    /// <returns>The validation error, or <see langword="null"/> if the group exists.</returns>
     public static (ErrorCode Code, string Message)? Check(int group, int groups) => group >= 0 && group < groups
         ? null
         : (ErrorCode.InvalidRequest, groups == 1
-            ? $"There is no group {group}; there is group 0."
-            : $"There is no group {group}; there are groups 0 to {groups - 1}.");
+            ? $"Group {group} does not exist. The cluster has only group 0."
+            : $"Group {group} does not exist. The cluster has groups 0 to {groups - 1}.");
 
     private static GroupRoute Alone(int? said) => new(0, Check(said ?? 0, 1));
 
@@ -42,14 +49,12 @@ public static class GroupRules
                 first ??= (known, name.Text);
                 if (first.Value.Group != known)
                 {
-                    return Spans($"\"{first.Value.Text}\" belongs to group {first.Value.Group}, \"{name.Text}\" to group {known}: one "
-                        + "request is about names of one group. Names with the same first part, up to the '/', are in one group.");
+                    return Spans($"\"{first.Value.Text}\" belongs to group {first.Value.Group} and \"{name.Text}\" to group {known}, but all names in a request must belong to one group. Names with the same first segment (up to the first '/') are in the same group.");
                 }
             }
             else if (name.HasToBeWhole)
             {
-                return Spans($"Names that begin with \"{name.Text}\" are in several groups, and all of them are meant: let the prefix hold "
-                    + "the whole first part of the names, with its '/'.");
+                return Spans($"Names that start with \"{name.Text}\" span several groups, and the request applies to all of them. Use a prefix that includes the whole first segment and its '/'.");
             }
             else
             {
@@ -60,13 +65,11 @@ public static class GroupRules
         {
             ({ } one, null) => new GroupRoute(one.Group, null),
             ({ } one, { } given) when one.Group == given => new GroupRoute(given, null),
-            ({ } one, { } given) => Spans($"\"{one.Text}\" belongs to group {one.Group}, and the request is for group {given}, by its "
-                + "session or in so many words: a session is used with names of its own group alone."),
+            ({ } one, { } given) => Spans($"\"{one.Text}\" belongs to group {one.Group}, but the request or its session specifies group {given}. A session can be used only with names of its own group."),
             (null, { } given) => new GroupRoute(given, null),
-            _ when open is not null => Spans($"Names that begin with \"{open}\" are in several groups: let the prefix hold the whole "
-                + "first part of the names, with its '/', or say which \"group\", and ask each."),
+            _ when open is not null => Spans($"Names that start with \"{open}\" span several groups. Use a prefix that includes the whole first segment and its '/', or specify \"group\" and query each group."),
             _ => new GroupRoute(0, (ErrorCode.InvalidRequest,
-                $"No name says which of the {groups} groups this is for: say \"group\", from 0 to {groups - 1}.")),
+                $"The request contains no name that identifies one of the {groups} groups. Specify \"group\", from 0 to {groups - 1}.")),
         };
     }
 
@@ -140,18 +143,22 @@ public static class GroupRules
         _ => [],
     };
 
-    /// <param name="HasToBeWhole">Of a prefix: what is meant by it must be in one group, whatever the request says.</param>
+    /// <summary>A name or prefix in a request.</summary>
+    /// <param name="HasToBeWhole">
+    /// Whether all names with the prefix must be in one group, even if the request specifies a group.
+    /// </param>
     private readonly record struct Named(string Text, bool IsPrefix, bool HasToBeWhole)
     {
         public static Named One(string name) => new(name, IsPrefix: false, HasToBeWhole: false);
 
-        /// <summary>A part of it can be asked for: that in one group.</summary>
+        /// <summary>Creates a prefix that a request can restrict to the names in one group.</summary>
         public static Named Prefix(string prefix) => new(prefix, IsPrefix: true, HasToBeWhole: false);
 
         public static Named WholePrefix(string prefix) => new(prefix, IsPrefix: true, HasToBeWhole: true);
     }
 }
 
-/// <param name="Group">That serves it, unless it is refused.</param>
-/// <param name="Refusal">Null: none.</param>
+/// <summary>The result of routing a request.</summary>
+/// <param name="Group">The group that serves the request, unless the request is rejected.</param>
+/// <param name="Refusal">The error, or <see langword="null"/> if the request was routed.</param>
 public readonly record struct GroupRoute(int Group, (ErrorCode Code, string Message)? Refusal);

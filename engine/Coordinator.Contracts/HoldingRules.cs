@@ -1,6 +1,8 @@
 namespace Coordinator.Contracts;
 
-/// <summary>The part of <see cref="CommandRules"/> that is about holdings.</summary>
+/// <summary>
+/// The part of <see cref="CommandRules"/> that validates commands for locks, semaphores, elections and leases.
+/// </summary>
 internal static class HoldingRules
 {
     private static readonly long HoldMaxUs = Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond;
@@ -11,14 +13,14 @@ internal static class HoldingRules
         if (acquire.WaitUs < CommandRules.UnboundedWait || acquire.WaitUs > CommandRules.WaitMaxUs)
         {
             return (ErrorCode.InvalidWait,
-                $"A wait of {acquire.WaitUs} µs is neither 0 (try), up to {CommandRules.WaitMaxUs} (1 day), nor -1 (unbounded).");
+                $"The wait time must be 0 (try once), at most {CommandRules.WaitMaxUs} µs (1 day) or -1 (no limit), but is {acquire.WaitUs} µs.");
         }
 
         return CheckLabel("label", acquire.Label)
-            ?? CheckLabel("trace id", acquire.TraceId)
-            ?? CheckHoldTime("maximum hold", acquire.MaxHoldUs, HoldMaxUs)
+            ?? CheckLabel("trace ID", acquire.TraceId)
+            ?? CheckHoldTime("maximum hold time", acquire.MaxHoldUs, HoldMaxUs)
             ?? CheckHoldTime("lock delay", acquire.LockDelayUs, LockDelayMaxUs)
-            ?? CheckHoldTime("least hold", acquire.AtLeastUs, HoldMaxUs)
+            ?? CheckHoldTime("minimum hold time", acquire.AtLeastUs, HoldMaxUs)
             ?? CheckPart(acquire.Kind, acquire.Name, acquire.Shared, acquire.Permits, acquire.Limit)
             ?? CheckValue(acquire)
             ?? CheckVariant(acquire)
@@ -30,9 +32,9 @@ internal static class HoldingRules
     public static (ErrorCode, string)? Check(ReleaseLock release)
     {
         if (release.Kind == HoldingKind.Lease)
-            return Invalid("A lease is released by ReleaseLease.");
+            return Invalid("Use ReleaseLease to release a lease.");
         if (release.Permits < 0 || (release.Permits > 0 && release.Kind != HoldingKind.Semaphore))
-            return (ErrorCode.InvalidPermits, $"{release.Permits} permits of a {release.Kind} cannot be released.");
+            return (ErrorCode.InvalidPermits, $"Cannot release {release.Permits} permits of a resource of kind {release.Kind}.");
         return CheckHolding(release.Kind, release.Name, release.Token) ?? JobRules.CheckResult(release);
     }
 
@@ -46,7 +48,7 @@ internal static class HoldingRules
         CheckHolding(request.Kind, request.Name, request.Token) ?? CheckLabel("reason", request.Reason);
 
     public static (ErrorCode, string)? Check(SetSemaphoreLimit change) => change.Limit is < 1 or > Limits.PermitsMax
-        ? (ErrorCode.InvalidPermits, $"A limit of {change.Limit} is not between 1 and {Limits.PermitsMax}.")
+        ? (ErrorCode.InvalidPermits, $"The semaphore limit must be between 1 and {Limits.PermitsMax}, but is {change.Limit}.")
         : CheckName(change.Name);
 
     public static (ErrorCode, string)? Check(Proclaim proclaim) =>
@@ -54,7 +56,7 @@ internal static class HoldingRules
 
     public static (ErrorCode, string)? Check(HandOver handOver) =>
         handOver.ToSessionId <= 0
-            ? Invalid($"{handOver.ToSessionId} is no session id: a hand-over says to which session.")
+            ? Invalid($"{handOver.ToSessionId} is not a valid session ID. A handover must specify the target session.")
             : CheckHolding(HoldingKind.Election, handOver.Name, handOver.Token);
 
     public static (ErrorCode, string)? Check(AcquireLease acquire)
@@ -62,38 +64,38 @@ internal static class HoldingRules
         if (acquire.TtlUs < CommandRules.TtlMinUs || acquire.TtlUs > CommandRules.TtlMaxUs)
         {
             return (ErrorCode.InvalidTtl,
-                $"A TTL of {acquire.TtlUs} µs is not between {CommandRules.TtlMinUs} (0.5 s) and {CommandRules.TtlMaxUs} (1 day).");
+                $"The TTL must be between {CommandRules.TtlMinUs} µs (0.5 s) and {CommandRules.TtlMaxUs} µs (1 day), but is {acquire.TtlUs} µs.");
         }
 
         if (acquire.Nonce.Length is not (0 or CommandRules.NonceBytes))
-            return Invalid($"The nonce has {acquire.Nonce.Length} bytes; it must have {CommandRules.NonceBytes}, or none.");
+            return Invalid($"The nonce must be empty or {CommandRules.NonceBytes} bytes long, but is {acquire.Nonce.Length}.");
         return CheckLabel("owner", acquire.Owner)
-            ?? CheckLabel("trace id", acquire.TraceId)
+            ?? CheckLabel("trace ID", acquire.TraceId)
             ?? CheckHoldTime("lock delay", acquire.LockDelayUs, LockDelayMaxUs)
             ?? CheckName(acquire.Name);
     }
 
     public static (ErrorCode, string)? CheckLease(string name, long leaseId) =>
-        leaseId <= 0 ? Invalid($"{leaseId} is no lease id.") : CheckName(name);
+        leaseId <= 0 ? Invalid($"{leaseId} is not a valid lease ID.") : CheckName(name);
 
     public static (ErrorCode, string)? CheckKind(HoldingKind kind) =>
-        kind is >= HoldingKind.Lock and <= HoldingKind.Lease ? null : Invalid($"{(int)kind} is no kind of holding.");
+        kind is >= HoldingKind.Lock and <= HoldingKind.Lease ? null : Invalid($"{(int)kind} is not a valid resource kind.");
 
     private static (ErrorCode, string)? CheckHolding(HoldingKind kind, string name, long token) =>
-        token < 0 ? Invalid("The token may not be negative.") : CheckKind(kind) ?? CheckName(name);
+        token < 0 ? Invalid("The fencing token must not be negative.") : CheckKind(kind) ?? CheckName(name);
 
     private static (ErrorCode, string)? CheckPart(HoldingKind kind, string name, bool shared, int permits, int limit)
     {
         if (kind is not (HoldingKind.Lock or HoldingKind.Semaphore or HoldingKind.Election))
-            return Invalid($"{kind} is not acquired by a session.");
+            return Invalid($"A session cannot acquire a resource of kind {kind}.");
         if (shared && kind != HoldingKind.Lock)
-            return Invalid($"A {kind} cannot be shared.");
+            return Invalid($"A resource of kind {kind} cannot be shared.");
         bool isCounted = kind == HoldingKind.Semaphore;
         if (isCounted ? permits < 1 || permits > limit || limit > Limits.PermitsMax : permits != 0 || limit != 0)
         {
             return (ErrorCode.InvalidPermits, isCounted
-                ? $"{permits} permits of {limit}: there must be 1 to {Limits.PermitsMax} in all, and no more wanted than there are."
-                : $"A {kind} has no permits and no limit.");
+                ? $"Cannot acquire {permits} of {limit} permits. The limit must be between 1 and {Limits.PermitsMax}, and the permit count must be between 1 and the limit."
+                : $"A resource of kind {kind} cannot have permits or a limit.");
         }
 
         return CheckName(name);
@@ -102,20 +104,20 @@ internal static class HoldingRules
     private static (ErrorCode, string)? CheckValue(AcquireLock acquire) =>
         acquire.Value.Length > 0 && acquire is not ({ Kind: HoldingKind.Election } or { AtLeastUs: > 0, Value: CommandRules.HeldAtLeastValue }
             or { Run: not null, Value: JobRules.RunValue })
-            ? Invalid("Only a candidate in an election has a value.")
+            ? Invalid("Only an election candidate can have a value.")
             : CheckLabel("value", acquire.Value);
 
-    // What enters a holding again, or changes it, is about that one alone.
+    // A reentrant acquire or an upgrade applies to exactly one lock.
     private static (ErrorCode, string)? CheckVariant(AcquireLock acquire)
     {
         if (acquire.Upgradeable && !(acquire.Shared && acquire.Upgrade))
-            return Invalid("An upgradeable lock is shared, with the right to an upgrade.");
+            return Invalid("An upgradeable acquire must also set the shared and upgrade flags.");
         if (!acquire.Reentrant && !acquire.Upgrade)
             return null;
         if (acquire.Kind != HoldingKind.Lock || acquire.Also.Count > 0)
-            return Invalid("Only a single lock is entered again or upgraded.");
+            return Invalid("A reentrant acquire or an upgrade must specify a single lock.");
         return acquire.Upgrade && (acquire.Shared != acquire.Upgradeable || acquire.Reentrant)
-            ? Invalid("An upgrade is to an exclusive holding, and enters nothing again.")
+            ? Invalid("An upgrade must be exclusive and cannot be reentrant.")
             : null;
     }
 
@@ -126,20 +128,20 @@ internal static class HoldingRules
         if (acquire.Also.Count >= Limits.ResourcesPerRequestMax)
         {
             return (ErrorCode.TooManyResources,
-                $"{acquire.Also.Count + 1} resources are to be acquired together; at most {Limits.ResourcesPerRequestMax} can.");
+                $"The request acquires {acquire.Also.Count + 1} resources together, but the maximum is {Limits.ResourcesPerRequestMax}.");
         }
 
         if (acquire.Kind == HoldingKind.Election)
-            return Invalid("An election is acquired alone.");
+            return Invalid("An election cannot be acquired together with other resources.");
         var named = new HashSet<(HoldingKind, string)> { (acquire.Kind, acquire.Name) };
         foreach (AlsoAcquire also in acquire.Also)
         {
             if (also.Kind == HoldingKind.Election)
-                return Invalid("An election is acquired alone.");
+                return Invalid("An election cannot be acquired together with other resources.");
             if (CheckPart(also.Kind, also.Name, also.Shared, also.Permits, also.Limit) is { } problem)
                 return problem;
             if (!named.Add((also.Kind, also.Name)))
-                return Invalid($"The {also.Kind} '{also.Name}' is named twice.");
+                return Invalid($"{also.Kind} '{also.Name}' appears more than once in the request.");
         }
         return null;
     }
@@ -150,18 +152,18 @@ internal static class HoldingRules
             return null;
         bool isExclusive = acquire is { Kind: HoldingKind.Lock, Shared: false, Upgrade: false, Reentrant: false, Kept: false }
             && acquire.Also.All(also => also is { Kind: HoldingKind.Lock, Shared: false });
-        return !isExclusive ? Invalid("Only exclusive locks are held at least for a time, and none that is kept or entered again.")
-            : acquire.Value.Length == 0 ? Invalid($"A lock that is held at least for a time has the value \"{CommandRules.HeldAtLeastValue}\".")
+        return !isExclusive ? Invalid("A minimum hold time requires an exclusive lock that is not cached, reentrant or an upgrade.")
+            : acquire.Value.Length == 0 ? Invalid($"A lock with a minimum hold time must have the value \"{CommandRules.HeldAtLeastValue}\".")
             : null;
     }
 
     private static (ErrorCode, string)? CheckHoldTime(string field, long spanUs, long maxUs) =>
         spanUs < 0 || spanUs > maxUs
-            ? (ErrorCode.InvalidHoldTime, $"A {field} of {spanUs} µs is not between 0 and {maxUs}.")
+            ? (ErrorCode.InvalidHoldTime, $"The {field} must be between 0 and {maxUs} µs, but is {spanUs} µs.")
             : null;
 
     private static (ErrorCode, string)? CheckLabel(string field, string label) =>
-        ResourceName.LabelProblem(label) is { } problem ? Invalid($"{field}: {problem}") : null;
+        ResourceName.LabelProblem(label) is { } problem ? Invalid($"Invalid {field}: {problem}") : null;
 
     private static (ErrorCode, string)? CheckName(string name) =>
         ResourceName.Problem(name) is { } problem ? (ErrorCode.InvalidName, problem) : null;

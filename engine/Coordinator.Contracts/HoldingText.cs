@@ -1,13 +1,16 @@
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// What a refusal means for a person, in the words of what was wanted: a lock, a reader-writer lock, a semaphore, an election
-/// or a lease. Their codes are the same.
+/// Provides error messages in the terms of the requested resource: a lock, reader-writer lock, semaphore, election or
+/// lease. All kinds share the same error codes.
 /// </summary>
 public static class HoldingText
 {
-    /// <summary>Of what is no holding, or has no words of its own, as <see cref="ErrorText.Of"/>.</summary>
-    /// <param name="isShared">Of a lock: it is used as a reader-writer lock.</param>
+    /// <summary>
+    /// Returns the message for an error code and resource kind. Falls back to <see cref="ErrorText.Of"/> if there is no
+    /// specific message.
+    /// </summary>
+    /// <param name="isShared">Whether the lock is used as a reader-writer lock.</param>
     public static string Of(ErrorCode code, HoldingKind kind, bool isShared = false)
     {
         string noun = NounOf(kind, isShared);
@@ -16,31 +19,31 @@ public static class HoldingText
         {
             ErrorCode.LockNotAcquired => kind switch
             {
-                HoldingKind.Semaphore => "So many permits of the semaphore are not free, or others wait for them.",
-                HoldingKind.Election => "Another session leads.",
-                HoldingKind.Lease => "Somebody else has the lease.",
-                _ => isShared ? "Others hold the reader-writer lock, or wait for it." : "Another session holds the lock.",
+                HoldingKind.Semaphore => "The semaphore does not have enough free permits, or other requests are waiting for them.",
+                HoldingKind.Election => "Another session is the leader.",
+                HoldingKind.Lease => "Another owner holds the lease.",
+                _ => isShared ? "Other sessions hold or are waiting for the reader-writer lock." : "Another session holds the lock.",
             },
             ErrorCode.LockNotHeld => isElection
-                ? "This session does not lead, or not with this token."
-                : $"This session does not hold the {noun}, or not with this token.",
-            ErrorCode.LockAlreadyHeld => isElection ? "This session leads already." : $"This session holds the {noun} already.",
+                ? "This session is not the leader, or the fencing token does not match."
+                : $"This session does not hold the {noun}, or the fencing token does not match.",
+            ErrorCode.LockAlreadyHeld => isElection ? "This session is already the leader." : $"This session already holds the {noun}.",
             ErrorCode.LockNotFound => kind switch
             {
-                HoldingKind.Election => "Nobody leads, and nobody wants to.",
-                HoldingKind.Lease => "Nobody has the lease.",
-                _ => $"Nobody holds the {noun} or waits for it.",
+                HoldingKind.Election => "The election has no leader and no candidates.",
+                HoldingKind.Lease => "The lease is not held.",
+                _ => $"The {noun} has no holders and no waiters.",
             },
-            ErrorCode.TooManyWaiters => $"Too many requests wait for the {noun} already.",
+            ErrorCode.TooManyWaiters => $"Too many requests are already waiting for the {noun}.",
             _ => ErrorText.Of(code),
         };
     }
 
-    /// <summary>Why <paramref name="command"/> was refused.</summary>
+    /// <summary>Returns the message that explains why <paramref name="command"/> was rejected.</summary>
     public static string Of(ErrorCode code, Command command) => command.OperationCase switch
     {
         Command.OperationOneofCase.AcquireLock when command.AcquireLock.Also.Count > 0 && code == ErrorCode.LockNotAcquired =>
-            "Others hold one of the resources, or wait for it.",
+            "Other sessions hold or are waiting for at least one of the resources.",
         Command.OperationOneofCase.AcquireLock =>
             Of(code, command.AcquireLock.Kind, command.AcquireLock.Shared || command.AcquireLock.Upgrade),
         Command.OperationOneofCase.ReleaseLock => Of(code, command.ReleaseLock.Kind),

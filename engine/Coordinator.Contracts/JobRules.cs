@@ -1,30 +1,33 @@
 namespace Coordinator.Contracts;
 
-/// <summary>The part of <see cref="CommandRules"/> that is about scheduled jobs.</summary>
+/// <summary>The part of <see cref="CommandRules"/> that validates commands for scheduled jobs.</summary>
 public static class JobRules
 {
     /// <summary>
-    /// The value of a lock that is taken for a run. Programs that know no runs refuse a lock with a value, and would otherwise start each
-    /// run as often as they are asked to.
+    /// The value that marks a lock acquired for a job run. Versions without jobs reject a lock that has a value.
+    /// Without the marker, they would start the same run once for every request.
     /// </summary>
     public const string RunValue = "run";
 
-    /// <summary>Of what is said about a failed run.</summary>
+    /// <summary>The maximum length of a failed run's message, in UTF-8 bytes.</summary>
     public const int MessageBytesMax = 256;
 
     private static readonly long RetryMaxUs = Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
     internal static (ErrorCode, string)? Check(PutJob put) =>
-        put.Schedule.Length == 0 ? Invalid("The schedule is empty.")
-        : ResourceName.LabelProblem(put.Schedule) is { } problem ? Invalid($"schedule: {problem}")
+        put.Schedule.Length == 0 ? Invalid("The schedule must not be empty.")
+        : ResourceName.LabelProblem(put.Schedule) is { } problem ? Invalid($"Invalid schedule: {problem}")
         : CheckTime(put.NextDueUnixMs) ?? CheckTime(put.FirstDueUnixMs) ?? CheckTime(put.AsOfUnixMs) ?? CheckName(put.Name);
 
     internal static (ErrorCode, string)? Check(ChangeJob change) =>
         change.Change == JobChange.None || !Enum.IsDefined(change.Change)
-            ? Invalid("The job is to change in no way that this version knows.")
+            ? Invalid("The job change is missing or is not supported by this version.")
             : CheckTime(change.AsOfUnixMs) ?? CheckName(change.Name);
 
-    /// <summary>A run is one lock, and nobody waits for it: when it is free, that run may have been started.</summary>
+    /// <summary>
+    /// Validates an acquire that starts a job run. A run takes a single lock and never waits for it, because the run
+    /// may already have been started by the time the lock is free.
+    /// </summary>
     internal static (ErrorCode, string)? CheckRun(AcquireLock acquire)
     {
         if (acquire.Run is not { } run)
@@ -33,10 +36,10 @@ public static class JobRules
         {
             Kind: HoldingKind.Lock, Shared: false, Upgrade: false, Reentrant: false, Kept: false, Also.Count: 0, AtLeastUs: 0, WaitUs: 0,
         };
-        return !isTried ? Invalid("A run takes a single exclusive lock, without waiting for it, and none that is kept or entered again.")
-            : acquire.Value.Length == 0 ? Invalid($"A lock that is taken for a run has the value \"{RunValue}\".")
-            : run.ScheduleVersion <= 0 ? Invalid($"{run.ScheduleVersion} is no version of a schedule.")
-            : run.DueUnixMs <= 0 ? Invalid("A run says when it was due.")
+        return !isTried ? Invalid("A job run must acquire a single exclusive lock without waiting. The lock cannot be cached or reentrant.")
+            : acquire.Value.Length == 0 ? Invalid($"A lock that is acquired for a job run must have the value \"{RunValue}\".")
+            : run.ScheduleVersion <= 0 ? Invalid($"{run.ScheduleVersion} is not a valid schedule version.")
+            : run.DueUnixMs <= 0 ? Invalid("A job run must specify its due time.")
             : CheckTime(run.DueUnixMs) ?? CheckTime(run.NextDueUnixMs) ?? CheckTime(run.AsOfUnixMs);
     }
 
@@ -45,22 +48,22 @@ public static class JobRules
         if (release.Result is not { } result)
             return null;
         if (release.Kind != HoldingKind.Lock)
-            return Invalid($"A {release.Kind} is not held for a run.");
+            return Invalid($"A resource of kind {release.Kind} cannot be released with a job run result.");
         if (!Enum.IsDefined(result.Outcome))
-            return Invalid("The run ended in no way that this version knows.");
+            return Invalid("The outcome of the run is not supported by this version.");
         if (System.Text.Encoding.UTF8.GetByteCount(result.Message) > MessageBytesMax)
-            return Invalid($"What is said of a run is longer than {MessageBytesMax} bytes of UTF-8.");
+            return Invalid($"The run's message is longer than {MessageBytesMax} UTF-8 bytes.");
         if (ResourceName.LabelProblem(result.Message) is { } problem)
-            return Invalid($"message: {problem}");
+            return Invalid($"Invalid message: {problem}");
         if (result.HasRetryAfterUs && result.Outcome is not (RunOutcome.Failed or RunOutcome.Stopped))
-            return Invalid("Only a run that has failed or was stopped is tried again.");
+            return Invalid("Only a failed or stopped run can be retried.");
         return result.RetryAfterUs < 0 || result.RetryAfterUs > RetryMaxUs
-            ? (ErrorCode.InvalidHoldTime, $"A time of {result.RetryAfterUs} µs before a run is tried again is not between 0 and {RetryMaxUs}.")
+            ? (ErrorCode.InvalidHoldTime, $"The retry delay must be between 0 and {RetryMaxUs} µs, but is {result.RetryAfterUs} µs.")
             : CheckTime(result.AsOfUnixMs);
     }
 
     private static (ErrorCode, string)? CheckTime(long unixMs) => unixMs is < 0 or > AccessRules.UnixMsMax
-        ? Invalid($"{unixMs} is no time from the year 1970 to 9999.")
+        ? Invalid($"{unixMs} is not a Unix time between the years 1970 and 9999.")
         : null;
 
     private static (ErrorCode, string)? CheckName(string name) =>

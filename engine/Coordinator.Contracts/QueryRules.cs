@@ -1,11 +1,12 @@
 namespace Coordinator.Contracts;
 
-/// <summary>What must hold of a query whatever the state; see <see cref="CommandRules"/>.</summary>
+/// <summary>Validates queries independently of the replicated state. See also <see cref="CommandRules"/>.</summary>
 public static class QueryRules
 {
-    /// <summary>Null when <paramref name="query"/> can be answered; otherwise why not.</summary>
+    /// <summary>Validates a query.</summary>
+    /// <returns>The validation error, or <see langword="null"/> if <paramref name="query"/> is valid.</returns>
     public static (ErrorCode Code, string Message)? Check(Query query) => query.SeenIndex < 0
-        ? (ErrorCode.InvalidRequest, "The index that was seen may not be negative.")
+        ? (ErrorCode.InvalidRequest, "The last seen index must not be negative.")
         : AccessRules.Check(query.Identity) ?? CheckQuery(query);
 
     private static (ErrorCode Code, string Message)? CheckQuery(Query query) => query.QueryCase switch
@@ -35,52 +36,54 @@ public static class QueryRules
             CheckNumber(query.ListAccessTokens.AfterTokenId) ?? CheckPage("", "", query.ListAccessTokens.Limit),
         Query.QueryOneofCase.FindAccessToken => query.FindAccessToken.Hash.Length == AccessRules.HashBytes
             ? null
-            : (ErrorCode.InvalidRequest, $"A token's hash has {AccessRules.HashBytes} bytes."),
+            : (ErrorCode.InvalidRequest, $"The token hash must be {AccessRules.HashBytes} bytes long."),
         Query.QueryOneofCase.CheckAccess => CheckAccess(query.CheckAccess),
         Query.QueryOneofCase.ListAudit => CheckNumber(query.ListAudit.AfterNumber)
             ?? CheckTimes(query.ListAudit.FromUnixMs, query.ListAudit.ToUnixMs)
             ?? CheckPage(query.ListAudit.Prefix, "", query.ListAudit.Limit),
         Query.QueryOneofCase.ListQuotas => ResourceName.LabelProblem(query.ListQuotas.AfterIdentity) is { } problem
-            ? (ErrorCode.InvalidRequest, $"The identity after which a page begins: {problem}")
+            ? (ErrorCode.InvalidRequest, $"Invalid identity in the page cursor: {problem}")
             : CheckPage("", "", query.ListQuotas.Limit),
         Query.QueryOneofCase.ListJobs => CheckJobs(query.ListJobs),
-        _ => (ErrorCode.InvalidRequest, "The query asks for nothing that this version knows."),
+        _ => (ErrorCode.InvalidRequest, "The query is empty or is not supported by this version."),
     };
 
-    /// <summary>How many items a page holds when <paramref name="limit"/> are asked for; 0: as many as may be.</summary>
+    /// <summary>
+    /// Returns the page size for the requested <paramref name="limit"/>. A limit of 0 selects the maximum.
+    /// </summary>
     public static int PageItems(int limit) => limit == 0 ? Limits.PageItemsMax : Math.Min(limit, Limits.PageItemsMax);
 
     private static (ErrorCode, string)? CheckAccess(CheckAccess check) =>
         !Enum.IsDefined(check.Permission) || !Enum.IsDefined(check.Kind)
-            ? (ErrorCode.InvalidRequest, "There is no such permission, or no such kind of resource.")
+            ? (ErrorCode.InvalidRequest, "The permission or resource kind is unknown.")
             : ResourceName.PrefixProblem(check.Prefix) is { } problem ? (ErrorCode.InvalidName, problem) : null;
 
     private static (ErrorCode, string)? CheckJobs(ListJobs list) =>
-        list.Runs < 0 ? (ErrorCode.InvalidRequest, $"{list.Runs} past runs are none: the number may not be negative.")
+        list.Runs < 0 ? (ErrorCode.InvalidRequest, $"The number of past runs must not be negative, but is {list.Runs}.")
         : list.Name.Length == 0 ? CheckPage(list.Prefix, list.AfterName, list.Limit)
-        : list.Prefix.Length + list.AfterName.Length > 0 ? (ErrorCode.InvalidRequest, "One job is asked for by its name alone.")
+        : list.Prefix.Length + list.AfterName.Length > 0 ? (ErrorCode.InvalidRequest, "A query for one job cannot also specify a prefix or a page cursor.")
         : CheckName(list.Name);
 
     private static (ErrorCode, string)? CheckNumber(long number) =>
-        number < 0 ? (ErrorCode.InvalidRequest, "The number after which a page begins may not be negative.") : null;
+        number < 0 ? (ErrorCode.InvalidRequest, "The page cursor must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckTimes(long fromMs, long toMs) =>
-        fromMs < 0 || toMs < 0 ? (ErrorCode.InvalidRequest, "A time of day is after 1970.") : null;
+        fromMs < 0 || toMs < 0 ? (ErrorCode.InvalidRequest, "Times must not be earlier than 1970.") : null;
 
     private static (ErrorCode, string)? CheckPastHoldings(ListPastHoldings list) =>
         HoldingRules.CheckKind(list.Kind) ?? CheckNumber(list.BeforeNumber) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
         ?? CheckPage(list.Prefix, "", list.Limit)
         ?? (list.Name.Length == 0 ? null
-            : list.Prefix.Length > 0 ? (ErrorCode.InvalidRequest, "Either of one name, or of all that begin with a prefix.")
+            : list.Prefix.Length > 0 ? (ErrorCode.InvalidRequest, "Specify either a name or a prefix, but not both.")
             : CheckName(list.Name));
 
     private static (ErrorCode, string)? CheckWait(GetWait wait) =>
         wait.SessionId <= 0 || wait.RequestId < 0 || wait.EntryIndex < 0 || (wait.RequestId == 0) == (wait.EntryIndex == 0)
-            ? (ErrorCode.InvalidRequest, "A wait is named by its session, and either by its request id or by the index of its entry.")
+            ? (ErrorCode.InvalidRequest, "A wait must be identified by its session ID and either its request ID or its log index.")
             : null;
 
     private static (ErrorCode, string)? CheckForcedReleases(ListForcedReleases list) =>
-        list.AfterNumber < 0 ? (ErrorCode.InvalidRequest, "The number of a forced release may not be negative.") : null;
+        list.AfterNumber < 0 ? (ErrorCode.InvalidRequest, "The number of a forced release must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckSearch(FindHoldings find) =>
         HoldingRules.CheckKind(find.Kind) ?? HoldingRules.CheckKind(find.AfterKind)
@@ -88,7 +91,7 @@ public static class QueryRules
 
     private static (ErrorCode, string)? CheckSearch(FindKeys find) =>
         CheckPage(find.Prefix, find.AfterKey, find.Limit) ?? CheckText(find.Text)
-        ?? (find is { Folders: true, Text.Length: > 0 } ? (ErrorCode.InvalidRequest, "A text is looked for in keys, not in folders.") : null);
+        ?? (find is { Folders: true, Text.Length: > 0 } ? (ErrorCode.InvalidRequest, "A text search cannot be combined with a folder listing.") : null);
 
     private static (ErrorCode, string)? CheckText(string text) =>
         ResourceName.LabelProblem(text) is { } problem ? (ErrorCode.InvalidRequest, problem) : null;
@@ -96,7 +99,7 @@ public static class QueryRules
     private static (ErrorCode, string)? CheckPage(string prefix, string after, int limit)
     {
         if (limit < 0)
-            return (ErrorCode.InvalidRequest, $"A page of {limit} items is no page: the limit may not be negative.");
+            return (ErrorCode.InvalidRequest, $"The page limit must not be negative, but is {limit}.");
         string? problem = ResourceName.PrefixProblem(prefix) ?? ResourceName.PrefixProblem(after);
         return problem is null ? null : (ErrorCode.InvalidName, problem);
     }
@@ -105,8 +108,8 @@ public static class QueryRules
         ResourceName.Problem(name) is { } problem ? (ErrorCode.InvalidName, problem) : null;
 
     private static (ErrorCode, string)? CheckRevision(long revision) =>
-        revision < 0 ? (ErrorCode.InvalidRequest, "A revision may not be negative.") : null;
+        revision < 0 ? (ErrorCode.InvalidRequest, "The revision must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckSession(long sessionId) =>
-        sessionId < 0 ? (ErrorCode.InvalidRequest, "A session id may not be negative.") : null;
+        sessionId < 0 ? (ErrorCode.InvalidRequest, "The session ID must not be negative.") : null;
 }

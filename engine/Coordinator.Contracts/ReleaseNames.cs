@@ -3,20 +3,26 @@ using System.Globalization;
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Where releases of settings are stored: below a reserved name, and there as the settings are called that they are about. Invariants:
-/// "~releases/app/…" may be read and written by whoever may read and write "app/…", and is in the same group.
+/// Defines the keys under which settings rollouts are stored: a reserved root, followed by the name of the affected
+/// settings.
 /// </summary>
+/// <remarks>"~releases/app/…" always has the same permissions as "app/…" and is in the same group.</remarks>
 public static class ReleaseNames
 {
     private const string Root = "~releases";
 
-    /// <summary>What the keys of all releases begin with that may have a part in what is below the prefix.</summary>
-    /// <param name="groups">Of the cluster; at least 1.</param>
-    /// <returns>Null: names that begin so are in several groups, and so nobody releases them.</returns>
+    /// <summary>Returns the folder that contains all rollouts that can affect the keys under a prefix.</summary>
+    /// <param name="groups">The number of groups in the cluster, at least 1.</param>
+    /// <returns>
+    /// The folder, or <see langword="null"/> if the prefix spans several groups and therefore cannot have a rollout.
+    /// </returns>
     public static string? FolderOf(string prefix, int groups) =>
         GroupOfName.OfPrefix(prefix, groups) is { } group ? FolderOfGroup(group, groups) : null;
 
-    /// <summary>Of several groups each has a name of its own, which belongs to it.</summary>
+    /// <summary>
+    /// Returns the rollout folder of a group. Each group has its own root name, chosen so that the name maps to that
+    /// group.
+    /// </summary>
     public static string FolderOfGroup(int group, int groups)
     {
         for (int number = 1; ; number++)
@@ -27,10 +33,10 @@ public static class ReleaseNames
         }
     }
 
-    /// <summary>Whether a key, or all keys that begin so, are of releases.</summary>
+    /// <summary>Returns whether a key or prefix is inside a rollout folder.</summary>
     public static bool IsRelease(string key) => LengthOfFolder(key) > 0;
 
-    /// <summary>The name by which rights are decided: without what stands before the settings' own.</summary>
+    /// <summary>Returns the key without its rollout folder. Permissions are checked against this name.</summary>
     public static string SettingsOf(string key) => key[LengthOfFolder(key)..];
 
     private static int LengthOfFolder(string key)

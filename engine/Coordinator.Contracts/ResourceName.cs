@@ -2,42 +2,52 @@ using System.Text;
 
 namespace Coordinator.Contracts;
 
-/// <summary>
-/// The rule for names of locks and keys: 1 byte to 1 KiB of UTF-8, segments separated by '/', no segment empty,
-/// "." or "..", no control characters, no unpaired surrogates, no U+FFFD. Only what <see cref="ReleaseNames"/> says is reserved.
-/// </summary>
+/// <summary>Validates the names of locks and keys.</summary>
+/// <remarks>
+/// A name is 1 byte to 1 KiB of UTF-8 and consists of segments separated by '/'. A segment must not be empty, "." or
+/// "..". Control characters, unpaired surrogates and U+FFFD are not allowed. Only the names that
+/// <see cref="ReleaseNames"/> defines are reserved.
+/// </remarks>
 public static class ResourceName
 {
-    /// <summary>Null when <paramref name="name"/> is valid, otherwise what is wrong with it, for a person.</summary>
+    /// <summary>Validates a name.</summary>
+    /// <returns>
+    /// A message that describes the problem, or <see langword="null"/> if <paramref name="name"/> is valid.
+    /// </returns>
     public static string? Problem(string? name)
     {
         if (string.IsNullOrEmpty(name))
             return "The name is empty.";
-        // A name over the limit in UTF-16 units is over it in bytes: no need to scan a megabyte to refuse it.
+        // A name that exceeds the limit in UTF-16 code units also exceeds it in bytes, so a huge name is rejected
+        // without a scan.
         if (name.Length > Limits.NameBytesMax || Encoding.UTF8.GetByteCount(name) > Limits.NameBytesMax)
-            return $"The name is longer than {Limits.NameBytesMax} bytes of UTF-8.";
+            return $"The name is longer than {Limits.NameBytesMax} UTF-8 bytes.";
         return CharacterProblem(name) ?? SegmentProblem(name);
     }
 
-    /// <summary>
-    /// Null when <paramref name="prefix"/> may start a valid name; an empty prefix starts all of them.
-    /// </summary>
+    /// <summary>Validates a prefix. An empty prefix is valid and matches all names.</summary>
+    /// <returns>
+    /// A message that describes the problem, or <see langword="null"/> if <paramref name="prefix"/> is valid.
+    /// </returns>
     public static string? PrefixProblem(string? prefix)
     {
         if (string.IsNullOrEmpty(prefix))
             return null;
         if (prefix.Length > Limits.NameBytesMax || Encoding.UTF8.GetByteCount(prefix) > Limits.NameBytesMax)
-            return $"The prefix is longer than {Limits.NameBytesMax} bytes of UTF-8.";
+            return $"The prefix is longer than {Limits.NameBytesMax} UTF-8 bytes.";
         return CharacterProblem(prefix);
     }
 
-    /// <summary>Null when <paramref name="label"/> (label, metadata, content type) is text that can be kept.</summary>
+    /// <summary>Validates a label, metadata or content type.</summary>
+    /// <returns>
+    /// A message that describes the problem, or <see langword="null"/> if <paramref name="label"/> can be stored.
+    /// </returns>
     public static string? LabelProblem(string? label)
     {
         if (string.IsNullOrEmpty(label))
             return null;
         if (label.Length > Limits.LabelBytesMax || Encoding.UTF8.GetByteCount(label) > Limits.LabelBytesMax)
-            return $"The text is longer than {Limits.LabelBytesMax} bytes of UTF-8.";
+            return $"The text is longer than {Limits.LabelBytesMax} UTF-8 bytes.";
         return CharacterProblem(label);
     }
 
@@ -47,14 +57,14 @@ public static class ResourceName
         {
             char c = text[i];
             if (char.IsControl(c))
-                return $"Character {i} is the control character U+{(int)c:X4}.";
-            // Readers of UTF-8 put U+FFFD in the place of bytes that are none: two different names would become one.
+                return $"The character at index {i} is the control character U+{(int)c:X4}.";
+            // UTF-8 decoders replace invalid bytes with U+FFFD, so two different names could become equal.
             if (c == '\uFFFD')
-                return $"Character {i} is U+FFFD, which stands for bytes that are not UTF-8.";
+                return $"The character at index {i} is U+FFFD, which indicates invalid UTF-8.";
             if (!char.IsSurrogate(c))
                 continue;
             if (!char.IsHighSurrogate(c) || i + 1 == text.Length || !char.IsLowSurrogate(text[i + 1]))
-                return $"Character {i} is not valid Unicode.";
+                return $"The character at index {i} is not valid Unicode.";
             i++;
         }
         return null;
@@ -66,9 +76,9 @@ public static class ResourceName
         {
             ReadOnlySpan<char> segment = name.AsSpan(range);
             if (segment.IsEmpty)
-                return "A segment of the name is empty: it may not begin or end with '/' or contain \"//\".";
+                return "The name has an empty segment. A name must not start or end with '/' or contain \"//\".";
             if (segment is "." or "..")
-                return $"A segment of the name is \"{segment}\".";
+                return $"The name must not contain the segment \"{segment}\".";
         }
         return null;
     }

@@ -1,6 +1,6 @@
 namespace Coordinator.Installation;
 
-/// <summary>What the process answers to whoever started it. The numbers are stable: scripts compare them.</summary>
+/// <summary>The exit codes of the process. The values are stable, because scripts depend on them.</summary>
 internal enum ExitCode
 {
     Stopped = 0,
@@ -11,15 +11,18 @@ internal enum ExitCode
     NoPostgres = 5,
     GroupNotStarted = 6,
 
-    /// <summary>Another live process is this silo of the cluster.</summary>
+    /// <summary>Another live process in the cluster has this silo's ID.</summary>
     SiloIdTaken = 7,
 
-    /// <summary>A snapshot file is damaged, or cannot be restored as was asked.</summary>
+    /// <summary>A snapshot file is corrupt or cannot be restored with the given options.</summary>
     BadSnapshot = 8,
 
-    /// <summary>The other silos of an Orleans cluster took this one for dead: it has to be started again.</summary>
+    /// <summary>The other silos of an Orleans cluster declared this silo dead, so it must be restarted.</summary>
     DeclaredDead = 9,
 
-    /// <summary>Stopped by a second Ctrl-C, or because stopping took too long (128 + SIGINT, as shells count).</summary>
+    /// <summary>
+    /// The process was stopped by a second Ctrl-C or because shutdown took too long. The value is 128 + SIGINT, as in
+    /// shells.
+    /// </summary>
     Forced = 130,
 }

@@ -1,8 +1,8 @@
 namespace Coordinator.Installation;
 
 /// <summary>
-/// The silo cannot start, or cannot go on. The message is written for the person who started it: what is wrong, with
-/// which value, and what to do. It is printed as it is, without a stack trace.
+/// The exception that is thrown when the silo cannot start or continue. The message is printed to the operator without
+/// a stack trace, so it must say what is wrong, with which value, and what to do.
 /// </summary>
 internal sealed class StartupException : Exception
 {

@@ -1,19 +1,21 @@
 namespace Coordinator.Grains;
 
-/// <summary>What Linux says of other processes.</summary>
+/// <summary>Reads information about other processes from <c>/proc</c> on Linux.</summary>
 internal static class LinuxProcess
 {
     private const int StateField = 0;
     private const int StartField = 19;
 
     /// <summary>
-    /// Within what a process id means the same as here: one boot of a machine, and there one container. Empty on other systems.
+    /// Identifies the scope in which process IDs are comparable, which is one boot of a machine and one PID namespace.
+    /// Empty on other operating systems.
     /// </summary>
     public static string Space { get; } = ReadSpace();
 
     /// <summary>
-    /// Of /proc/ID/stat the fields that follow the name, which may hold blanks and brackets: state, parent, group, session, terminal,
-    /// the terminal's foreground group … Null: it has ended.
+    /// Returns the fields of <c>/proc/ID/stat</c> that follow the process name, which can itself contain spaces and
+    /// parentheses. The first fields are the state, parent, process group, session, terminal and the terminal's
+    /// foreground group. Returns <see langword="null"/> if the process has exited.
     /// </summary>
     public static string[]? Stat(int id)
     {
@@ -28,7 +30,10 @@ internal static class LinuxProcess
         }
     }
 
-    /// <summary>The kernel's start time, by which two owners of one id differ; null when it is dead or a zombie.</summary>
+    /// <summary>
+    /// Returns the process start time, which distinguishes processes that reuse an ID, or <see langword="null"/> if the
+    /// process is dead or a zombie.
+    /// </summary>
     public static string? StartOf(int id) =>
         Stat(id) is { Length: > StartField } fields && fields[StateField] is not ("Z" or "X") ? fields[StartField] : null;
 

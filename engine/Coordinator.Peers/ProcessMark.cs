@@ -7,19 +7,24 @@ using System.Text;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Names a process so that others can tell whether it has ended: where its id means anything, the id, and when it was started.
-/// Invariant: only a process on the same machine, and in the same container, says that it has ended.
+/// Identifies a process so that other processes can detect that it has exited. A mark consists of the scope of the
+/// process ID, the process ID and the start time.
 /// </summary>
+/// <remarks>
+/// Invariant: only a process on the same machine and in the same container reports that the marked process has exited.
+/// </remarks>
 internal static class ProcessMark
 {
     private static readonly string Space = HashOf(OperatingSystem.IsLinux() ? LinuxProcess.Space : Machine());
 
-    /// <summary>Of this process; empty: it can't be told from others of its id.</summary>
+    /// <summary>The mark of this process, or an empty string if the process cannot be identified uniquely.</summary>
     public static string Own { get; } = Of(Environment.ProcessId);
 
     public static string Of(int process) => Space.Length > 0 && StartOf(process) is { } start ? $"{Space}.{process}.{start}" : "";
 
-    /// <summary>Null: that can't be told from here.</summary>
+    /// <summary>
+    /// Returns whether the marked process has exited, or <see langword="null"/> if this process cannot determine that.
+    /// </summary>
     public static bool? HasEnded(string mark)
     {
         if (mark.Split('.') is not [var space, var id, var start] || space != Space || space.Length == 0
@@ -29,13 +34,13 @@ internal static class ProcessMark
         }
         if (!Exists(process))
             return true;
-        // Linux may hide other users' processes: one that exists and can't be read still runs, for all that is known.
+        // Linux can hide the processes of other users. A process that exists but cannot be read may still be running.
         if (OperatingSystem.IsLinux() && LinuxProcess.Stat(process) is null)
             return Exists(process) ? null : true;
         return StartOf(process) != start;
     }
 
-    /// <summary>Null: it has ended.</summary>
+    /// <summary>Returns the start time of the process, or <see langword="null"/> if it has exited.</summary>
     private static string? StartOf(int process)
     {
         if (OperatingSystem.IsLinux())
@@ -64,7 +69,7 @@ internal static class ProcessMark
         }
     }
 
-    /// <summary>Names alone may be the same: of its network cards, too.</summary>
+    /// <summary>Identifies this machine by its name and MAC addresses, because names alone are not unique.</summary>
     private static string Machine() => Environment.MachineName + " " + string.Join(' ', NetworkInterface.GetAllNetworkInterfaces()
         .Where(one => one.NetworkInterfaceType is NetworkInterfaceType.Ethernet or NetworkInterfaceType.Wireless80211)
         .Select(one => one.GetPhysicalAddress().ToString()).Order(StringComparer.Ordinal));

@@ -3,7 +3,9 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft;
 
-/// <summary>A group's membership. Joint while <see cref="VotersOutgoing"/> is not empty (Raft §6).</summary>
+/// <summary>
+/// The membership of a group. The configuration is joint while <see cref="VotersOutgoing"/> is not empty (Raft §6).
+/// </summary>
 public sealed record ConfState
 {
     public IReadOnlyList<PeerId> Voters { get; init; } = [];
@@ -15,16 +17,23 @@ public sealed record ConfState
     /// <summary>Voters of the outgoing half that become learners when the joint configuration is left.</summary>
     public IReadOnlyList<PeerId> LearnersNext { get; init; } = [];
 
-    /// <summary>The leader leaves the joint configuration by itself once it is applied.</summary>
+    /// <summary>Whether the leader automatically leaves the joint configuration after it is applied.</summary>
     public bool AutoLeave { get; init; }
 
-    /// <summary>A voter of either half, or a learner; staged learners are voters of the outgoing half.</summary>
+    /// <summary>
+    /// Returns whether a peer is a voter in either half or a learner. Staged learners are voters in the outgoing half.
+    /// </summary>
     public bool Contains(PeerId id) =>
         Voters.Contains(id) || VotersOutgoing.Contains(id) || Learners.Contains(id);
 
-    /// <summary>What a change makes of this, for whoever keeps memberships beside a log.</summary>
-    /// <returns>Null: it can't be applied to this; see <paramref name="refusal"/>.</returns>
-    /// <exception cref="RaftInvariantException">This contradicts itself.</exception>
+    /// <summary>
+    /// Returns the membership that results from a change. This is for callers that track memberships outside the log.
+    /// </summary>
+    /// <returns>
+    /// The new membership, or <see langword="null"/> if the change cannot be applied. In that case,
+    /// <paramref name="refusal"/> contains the reason.
+    /// </returns>
+    /// <exception cref="RaftInvariantException">This membership is inconsistent.</exception>
     public ConfState? TryApply(ConfChangeV2 change, out string? refusal)
     {
         ArgumentNullException.ThrowIfNull(change);

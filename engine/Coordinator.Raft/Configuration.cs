@@ -2,10 +2,11 @@ using Coordinator.Raft.Quorum;
 
 namespace Coordinator.Raft;
 
-/// <summary>
-/// Who is in the group, and how. Immutable. Invariant: no learner is a voter of either half; a staged learner
-/// (<see cref="LearnersNext"/>) is a voter of the outgoing half; the latter and AutoLeave only while joint.
-/// </summary>
+/// <summary>The members of a group and their roles. This type is immutable.</summary>
+/// <remarks>
+/// A learner is never a voter in either half. A staged learner (<see cref="LearnersNext"/>) is always a voter in the
+/// outgoing half. Staged learners and <see cref="AutoLeave"/> occur only in a joint configuration.
+/// </remarks>
 public sealed record Configuration
 {
     public static Configuration Empty { get; } = new();
@@ -15,17 +16,17 @@ public sealed record Configuration
     public MajorityConfig Learners { get; init; } = MajorityConfig.Empty;
 
     /// <summary>
-    /// Voters of the outgoing half that become learners when the joint configuration is left: until then they still
-    /// vote, and nobody may be both.
+    /// Voters of the outgoing half that become learners when the joint configuration is left. They are staged here
+    /// because they still vote until then, and a peer cannot be both a voter and a learner.
     /// </summary>
     public MajorityConfig LearnersNext { get; init; } = MajorityConfig.Empty;
 
-    /// <summary>The leader leaves this joint configuration by itself.</summary>
+    /// <summary>Whether the leader automatically leaves this joint configuration.</summary>
     public bool AutoLeave { get; init; }
 
     public bool IsJoint => Voters.IsJoint;
 
-    /// <summary>A voter of either half, or a learner.</summary>
+    /// <summary>Returns whether a peer is a voter in either half or a learner.</summary>
     public bool Contains(PeerId id) => Voters.Contains(id) || Learners.Contains(id);
 
     public ConfState ToConfState() => new()

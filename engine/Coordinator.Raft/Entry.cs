@@ -4,19 +4,19 @@ public enum EntryType : byte
 {
     Normal = 0,
 
-    /// <summary>One change of one peer, as early Raft had it.</summary>
+    /// <summary>A membership change of a single peer, in Raft's original format.</summary>
     ConfChange = 1,
 
-    /// <summary>Any number of changes, simple or through a joint configuration.</summary>
+    /// <summary>Any number of membership changes, applied directly or through a joint configuration.</summary>
     ConfChangeV2 = 2,
 }
 
 /// <summary>
-/// One log entry. Immutable, its data included: the same bytes are shared by the log, the messages and the writes.
+/// A log entry. The entry and its data are immutable, because the log, messages and writes share the same bytes.
 /// </summary>
 /// <param name="Stamp">
-/// A field beside the payload for the application's clock, set by whoever proposes; 0: none. Raft carries it and never
-/// reads it.
+/// An application timestamp that the proposer sets, or 0 for none. Raft replicates it with the payload but never reads
+/// it.
 /// </param>
 public readonly record struct Entry(
     Term Term,

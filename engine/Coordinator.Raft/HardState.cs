@@ -1,7 +1,8 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// What a peer must have made durable before it answers (Raft figure 2: currentTerm, votedFor; and commit).
+/// The state that a peer must persist before it responds: currentTerm and votedFor (Raft figure 2), and the commit
+/// index.
 /// </summary>
 public readonly record struct HardState(Term Term, PeerId Vote, long Commit)
 {

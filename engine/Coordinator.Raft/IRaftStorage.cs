@@ -1,32 +1,38 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// What Raft reads of a peer's log and snapshot: everything that has been written. It is read synchronously and only
-/// within [FirstIndex - 1, LastIndex], so an in-memory mirror of the durable log serves.
+/// Gives Raft read access to a peer's persisted log and snapshot. Reads are synchronous and stay within [FirstIndex -
+/// 1, LastIndex], so an in-memory copy of the durable log is sufficient.
 /// </summary>
 public interface IRaftStorage
 {
-    /// <summary>The index of the first entry that is there; LastIndex + 1 if there is none.</summary>
+    /// <summary>The index of the first available entry, or LastIndex + 1 if there are no entries.</summary>
     long FirstIndex { get; }
 
-    /// <summary>The index of the last entry, or of what was compacted last.</summary>
+    /// <summary>The index of the last entry, or of the last compacted entry if there are no entries.</summary>
     long LastIndex { get; }
 
-    /// <summary>The HardState, and the membership as of <see cref="RaftOptions.Applied"/>.</summary>
+    /// <summary>Returns the hard state and the membership as of <see cref="RaftOptions.Applied"/>.</summary>
     (HardState HardState, ConfState ConfState) InitialState();
 
     /// <summary>
-    /// The entries from <paramref name="lo"/> until before <paramref name="hi"/>, as many as fit in
-    /// <paramref name="maxBytes"/> of their encoded size, and at least one.
+    /// Returns the entries from <paramref name="lo"/> up to but excluding <paramref name="hi"/>. The result is limited
+    /// to an encoded size of <paramref name="maxBytes"/>, but contains at least one entry.
     /// </summary>
     EntrySlice Entries(long lo, long hi, long maxBytes);
 
-    /// <summary>The term at an index in [FirstIndex - 1, LastIndex]; null outside.</summary>
+    /// <summary>
+    /// Returns the term at an index, or <see langword="null"/> if the index is outside [FirstIndex - 1, LastIndex].
+    /// </summary>
     Term? TermAt(long index);
 
     /// <summary>
-    /// The latest snapshot to send to a follower; null: not at the moment, ask again later. It isn't sent to a peer
-    /// that isn't a member in it: once a peer was added, a newer one must be taken if the log has been compacted.
+    /// Returns the latest snapshot to send to a follower, or <see langword="null"/> if none is available yet and Raft
+    /// should try again later.
     /// </summary>
+    /// <remarks>
+    /// A snapshot is sent only to peers that it lists as members. If the log has been compacted, the application must
+    /// therefore take a new snapshot after a peer is added.
+    /// </remarks>
     Snapshot? Snapshot();
 }

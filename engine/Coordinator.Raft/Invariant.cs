@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 
 namespace Coordinator.Raft;
 
-/// <summary>Assertions that stay on in production. The message is built only when one fails.</summary>
+/// <summary>Assertions that stay enabled in production. The message is formatted only if an assertion fails.</summary>
 internal static class Invariant
 {
     public static void Require(

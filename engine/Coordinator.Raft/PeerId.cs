@@ -1,23 +1,30 @@
 namespace Coordinator.Raft;
 
-/// <summary>A member of a Raft group. Used once for all time; <see cref="None"/> stands for nobody.</summary>
+/// <summary>
+/// Identifies a member of a Raft group. An ID is never reused. <see cref="None"/> represents no peer.
+/// </summary>
 public readonly record struct PeerId(long Value) : IComparable<PeerId>
 {
     public static readonly PeerId None;
 
     /// <summary>
-    /// The target of <see cref="MessageType.StorageAppend"/>: the peer's own durable log. Never a member.
+    /// The recipient of <see cref="MessageType.StorageAppend"/>, which is the peer's local durable log. It is never a
+    /// member.
     /// </summary>
     public static readonly PeerId LocalAppendThread = new(long.MaxValue);
 
     /// <summary>
-    /// The target of <see cref="MessageType.StorageApply"/>: the peer's own state machine. Never a member.
+    /// The recipient of <see cref="MessageType.StorageApply"/>, which is the peer's local state machine. It is never a
+    /// member.
     /// </summary>
     public static readonly PeerId LocalApplyThread = new(long.MaxValue - 1);
 
     public bool IsNone => Value == 0;
 
-    /// <summary>One of the two local targets. A message that names one must never be taken from the network.</summary>
+    /// <summary>
+    /// Whether this ID is one of the two local recipients. A message with such an ID must never be accepted from the
+    /// network.
+    /// </summary>
     public bool IsLocalThread => Value >= long.MaxValue - 1;
 
     public int CompareTo(PeerId other) => Value.CompareTo(other.Value);

@@ -1,4 +1,4 @@
 namespace Coordinator.Raft;
 
-/// <summary>One normal entry to append: its payload, and the stamp that goes beside it.</summary>
+/// <summary>The payload and timestamp of a normal entry to append.</summary>
 public readonly record struct Proposal(ReadOnlyMemory<byte> Data, long Stamp);

@@ -1,27 +1,29 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// What became of a proposal. All its entries share the fate. Beyond <see cref="Forwarded"/> nothing was appended
-/// and nothing was sent.
+/// The outcome of a proposal, which applies to all of its entries. For the values after <see cref="Forwarded"/>,
+/// nothing was appended or sent.
 /// </summary>
 public enum ProposalResult : byte
 {
-    /// <summary>This peer leads; the entries occupy the last indexes of its log.</summary>
+    /// <summary>This peer is the leader and appended the entries to the end of its log.</summary>
     Appended,
 
-    /// <summary>Sent on to the leader. Whether it is appended there is unknown.</summary>
+    /// <summary>The proposal was forwarded to the leader. Whether the leader appends it is unknown.</summary>
     Forwarded,
 
     /// <summary>No leader is known.</summary>
     NoLeader,
 
-    /// <summary>Another peer leads and <see cref="RaftOptions.DisableProposalForwarding"/> is on.</summary>
+    /// <summary>
+    /// Another peer is the leader, and <see cref="RaftOptions.DisableProposalForwarding"/> is enabled.
+    /// </summary>
     ForwardingDisabled,
 
-    /// <summary>This leader is handing leadership over.</summary>
+    /// <summary>This leader is transferring leadership.</summary>
     Transferring,
 
-    /// <summary>The uncommitted tail would grow past <see cref="RaftOptions.MaxUncommittedBytes"/>.</summary>
+    /// <summary>The uncommitted entries would exceed <see cref="RaftOptions.MaxUncommittedBytes"/>.</summary>
     UncommittedLimit,
 
     /// <summary>This leader has been removed from the configuration.</summary>

@@ -1,8 +1,8 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// A state that cannot be: memory, storage or the program is broken. The peer must stop; going on could lose what was
-/// committed.
+/// The exception that is thrown when Raft reaches an impossible state because of corrupt memory, corrupt storage or a
+/// bug. The peer must stop, because continuing could lose committed entries.
 /// </summary>
 public sealed class RaftInvariantException : Exception
 {

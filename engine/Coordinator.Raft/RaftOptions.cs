@@ -1,97 +1,116 @@
 namespace Coordinator.Raft;
 
-/// <summary>How one peer runs. Ticks are the caller's unit of time; sizes are bytes.</summary>
+/// <summary>
+/// Options for one Raft peer. Times are in ticks, whose duration the caller defines, and sizes are in bytes.
+/// </summary>
 public sealed record RaftOptions
 {
-    /// <summary>This peer. Neither none nor a local target.</summary>
+    /// <summary>The ID of this peer. It must not be <see cref="PeerId.None"/> or a local recipient.</summary>
     public required PeerId Id { get; init; }
 
-    /// <summary>What has been written before, and whatever is written later.</summary>
+    /// <summary>The storage that contains the existing log and receives all later writes.</summary>
     public required IRaftStorage Storage { get; init; }
 
     /// <summary>
-    /// Ticks without a leader until a follower campaigns, at the least; each wait is drawn from
+    /// The minimum number of ticks without a leader before a follower campaigns. Each timeout is chosen randomly from
     /// [ElectionTicks, 2 * ElectionTicks) (Raft §5.2).
     /// </summary>
     public int ElectionTicks { get; init; } = 10;
 
-    /// <summary>Ticks between two heartbeats of a leader.</summary>
+    /// <summary>The number of ticks between a leader's heartbeats.</summary>
     public int HeartbeatTicks { get; init; } = 1;
 
     /// <summary>
-    /// The index up to which the application has applied already; 0: it starts from the storage's first.
+    /// The last index that the application has already applied, or 0 to start from the first index in storage.
     /// </summary>
     public long Applied { get; init; }
 
-    /// <summary>Storage work travels as messages with responses, so that a leader sends while it writes.</summary>
+    /// <summary>
+    /// Whether storage work is exchanged as messages and responses, so that a leader can replicate entries while it
+    /// writes them.
+    /// </summary>
     public bool AsyncStorageWrites { get; init; }
 
     /// <summary>
-    /// With <see cref="AsyncStorageWrites"/>: an entry that the others have committed may be handed out for applying
-    /// before this peer's own write of it has returned. Membership changes still wait for it. etcd: off.
+    /// Whether an entry that other peers have committed can be applied before the local write of that entry completes.
+    /// Membership changes still wait for the write. This option requires <see cref="AsyncStorageWrites"/>. etcd always
+    /// waits.
     /// </summary>
     public bool ApplyBeforeOwnWrite { get; init; }
 
-    /// <summary>Entries in one append message, encoded; 0: one entry a message.</summary>
+    /// <summary>
+    /// The maximum encoded size of the entries in one append message. A value of 0 sends one entry per message.
+    /// </summary>
     public long MaxMessageBytes { get; init; } = 1024 * 1024;
 
     /// <summary>
-    /// Committed entries handed out and not yet applied, encoded; 0: as <see cref="MaxMessageBytes"/>.
+    /// The maximum encoded size of committed entries that are handed out but not yet applied. A value of 0 uses
+    /// <see cref="MaxMessageBytes"/>.
     /// </summary>
     public long MaxCommittedBytesPerReady { get; init; }
 
-    /// <summary>Payloads of a leader's uncommitted entries, past which proposals are dropped; 0: no limit.</summary>
+    /// <summary>
+    /// The maximum payload size of a leader's uncommitted entries, above which proposals are dropped. A value of 0
+    /// means no limit.
+    /// </summary>
     public long MaxUncommittedBytes { get; init; }
 
-    /// <summary>Append messages on their way to one follower.</summary>
+    /// <summary>The maximum number of in-flight append messages per follower.</summary>
     public int MaxInflightMessages { get; init; } = 256;
 
-    /// <summary>Payload bytes on their way to one follower; 0: no limit, else at least MaxMessageBytes.</summary>
+    /// <summary>
+    /// The maximum number of in-flight payload bytes per follower. The value must be 0 (no limit) or at least
+    /// <see cref="MaxMessageBytes"/>.
+    /// </summary>
     public long MaxInflightBytes { get; init; }
 
     /// <summary>
-    /// A leader that no quorum answers for an election time-out steps down, and a follower that hears a leader
-    /// refuses votes (leader stickiness, Raft §6).
+    /// Whether a leader steps down if no quorum responds for an election timeout. If enabled, a follower that recently
+    /// heard from a leader also ignores vote requests (leader stickiness, Raft §6).
     /// </summary>
     public bool CheckQuorum { get; init; }
 
     /// <summary>
-    /// Ask before raising the term, so that a peer cut off doesn't disturb when it returns (thesis §9.6).
+    /// Whether a candidate runs a pre-vote before it raises its term, so that a partitioned peer does not disrupt the
+    /// group when it rejoins (thesis §9.6).
     /// </summary>
     public bool PreVote { get; init; }
 
     public ReadOnlyOption ReadOnlyOption { get; init; }
 
-    /// <summary>Followers drop proposals instead of sending them to the leader.</summary>
+    /// <summary>Whether followers drop proposals instead of forwarding them to the leader.</summary>
     public bool DisableProposalForwarding { get; init; }
 
     /// <summary>
-    /// Membership changes enter the log unchecked. Only for callers that check and serialise them; an invalid one is
-    /// fatal when applied.
+    /// Whether membership changes are appended without validation. Enable this only if the caller validates and
+    /// serializes the changes, because applying an invalid change is fatal.
     /// </summary>
     public bool DisableConfChangeValidation { get; init; }
 
-    /// <summary>A leader removed from the group, or made a learner, steps down when it applies that.</summary>
+    /// <summary>Whether a leader steps down when it applies its own removal or demotion to a learner.</summary>
     public bool StepDownOnRemoval { get; init; }
 
     /// <summary>
-    /// All randomness of this peer. Peers with the same seed and different ids draw different time-outs.
+    /// The seed for all of this peer's randomness. Peers with the same seed and different IDs get different timeouts.
     /// </summary>
     public ulong Seed { get; init; }
 
-    /// <summary>Told what happens, a line an event. For people; not a contract.</summary>
+    /// <summary>
+    /// A callback that receives one line of diagnostic text per event. The text format is not a contract.
+    /// </summary>
     public Action<string>? Trace { get; init; }
 
     /// <summary>
-    /// Throws on options that cannot work, naming option and value; returns warnings on those that may not.
+    /// Validates the options. Throws for invalid values, with the option and value in the message, and returns warnings
+    /// for risky values.
     /// </summary>
-    /// <exception cref="ArgumentException">An option is out of its range.</exception>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
     public IReadOnlyList<string> Validate()
     {
-        Refuse(Id.IsNone || Id.IsLocalThread, nameof(Id), Id, "must name a peer");
+        Refuse(Id.IsNone || Id.IsLocalThread, nameof(Id), Id, "must identify a peer");
         Refuse(Storage is null, nameof(Storage), "null", "must be set");
         Refuse(HeartbeatTicks <= 0, nameof(HeartbeatTicks), HeartbeatTicks, "must be at least 1");
-        Refuse(ElectionTicks <= HeartbeatTicks, nameof(ElectionTicks), ElectionTicks, "must be above HeartbeatTicks");
+        Refuse(ElectionTicks <= HeartbeatTicks, nameof(ElectionTicks), ElectionTicks, "must be greater than HeartbeatTicks");
         Refuse(ElectionTicks > 1_000_000, nameof(ElectionTicks), ElectionTicks, "must be at most 1000000");
         Refuse(Applied < 0, nameof(Applied), Applied, "must not be negative");
         Refuse(MaxMessageBytes < 0, nameof(MaxMessageBytes), MaxMessageBytes, "must not be negative");
@@ -111,15 +130,14 @@ public sealed record RaftOptions
             ReadOnlyOption == ReadOnlyOption.LeaseBased && !CheckQuorum,
             nameof(ReadOnlyOption),
             ReadOnlyOption,
-            "needs CheckQuorum: without it a leader that was cut off keeps its lease");
+            "requires CheckQuorum, because a partitioned leader would otherwise keep its lease");
         Refuse(
             ApplyBeforeOwnWrite && !AsyncStorageWrites,
             nameof(ApplyBeforeOwnWrite),
             ApplyBeforeOwnWrite,
-            "needs AsyncStorageWrites");
+            "requires AsyncStorageWrites");
         return HeartbeatTicks > 0.8 * ElectionTicks
-            ? [$"HeartbeatTicks {HeartbeatTicks} is over 0.8 of ElectionTicks {ElectionTicks}: "
-                + "one late heartbeat starts an election. Lower the former or raise the latter."]
+            ? [$"HeartbeatTicks ({HeartbeatTicks}) is more than 80% of ElectionTicks ({ElectionTicks}), so one late heartbeat starts an election. Lower HeartbeatTicks or raise ElectionTicks."]
             : [];
     }
 

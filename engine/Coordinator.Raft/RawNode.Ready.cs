@@ -2,15 +2,15 @@ using Coordinator.Raft.Log;
 
 namespace Coordinator.Raft;
 
-/// <summary>Handing out work, and hearing that it is done.</summary>
+/// <summary>Hands pending work to the caller and processes its completion.</summary>
 public sealed partial class RawNode
 {
-    // Without asynchronous writes: what to step when the caller says that all is done.
+    // The messages to process when the caller calls Advance. Used only with synchronous writes.
     private readonly List<Message> _onAdvance = [];
     private SoftState _lastSoftState;
     private HardState _lastHardState;
 
-    /// <summary>There is work to hand out.</summary>
+    /// <summary>Whether there is pending work for the caller.</summary>
     public bool HasReady =>
         _core.SoftState != _lastSoftState
         || _core.HardState != _lastHardState
@@ -20,10 +20,12 @@ public sealed partial class RawNode
         || _core.Log.HasEntriesToApply
         || _core.ReadStates.Count > 0;
 
-    /// <summary>Hands out all work there is. Without asynchronous writes, <see cref="Advance"/> must follow.</summary>
+    /// <summary>
+    /// Returns all pending work. With synchronous writes, the caller must then call <see cref="Advance"/>.
+    /// </summary>
     public Ready Ready()
     {
-        Invariant.Require(_onAdvance.Count == 0, $"{Id} was asked for the next Ready before Advance");
+        Invariant.Require(_onAdvance.Count == 0, $"{Id}: Ready was called again before Advance");
         EntrySlice entries = _core.Log.Unstable.EntriesToWrite();
         EntrySlice committed = _core.Log.EntriesToApply();
         Snapshot? snapshot = _core.Log.Unstable.SnapshotToWrite;
@@ -38,7 +40,7 @@ public sealed partial class RawNode
             Snapshot = snapshot,
             CommittedEntries = committed,
             Messages = TakeMessages(entries, committed, snapshot, hardStateChanged ? hardState : default),
-            // A commit index alone may be lost: it is found again.
+            // A change of only the commit index needs no sync, because the peer can learn that index again.
             MustSync = !entries.IsEmpty
                 || hardState.Term != _lastHardState.Term
                 || hardState.Vote != _lastHardState.Vote,
@@ -51,11 +53,12 @@ public sealed partial class RawNode
     }
 
     /// <summary>
-    /// All of the last <see cref="Ready"/> has been done. Not with asynchronous writes, whose responses tell.
+    /// Reports that all work in the last <see cref="Ready"/> is complete. Do not call this with asynchronous writes,
+    /// where storage responses report completion.
     /// </summary>
     public void Advance()
     {
-        Invariant.Require(!_async, $"{Id} writes asynchronously: responses take the place of Advance");
+        Invariant.Require(!_async, $"{Id} uses asynchronous writes, so storage responses replace Advance");
         foreach (Message message in _onAdvance)
         {
             _core.Step(message);
@@ -86,8 +89,8 @@ public sealed partial class RawNode
             return messages;
         }
 
-        // Messages go out after the write, so what waits for it may go with them; what is for this peer itself waits
-        // for Advance.
+        // The caller sends messages after the write, so messages that depend on the write can be included. Messages to
+        // this peer wait for Advance.
         foreach (Message message in afterAppend)
         {
             (message.To == Id ? _onAdvance : messages).Add(message);
@@ -102,12 +105,12 @@ public sealed partial class RawNode
         return messages;
     }
 
-    /// <summary>
-    /// Adds the news that everything handed out so far is durable. It names the end of the whole log, also when this
-    /// write holds no entries: an earlier one's news may have been dropped because the term changed meanwhile. And it
-    /// carries the term: in a later one other entries may be on their way to the same place, and until those are
-    /// written the ones in memory must stay.
-    /// </summary>
+    /// <summary>Adds the response that reports all entries handed out so far as durable.</summary>
+    /// <remarks>
+    /// The response identifies the end of the whole log even if this write has no entries, because an earlier response
+    /// may have been dropped after a term change. It also carries the term. In a later term, other entries for the same
+    /// indexes may be in flight, and the in-memory entries must stay until those are written.
+    /// </remarks>
     private void AddWritten(List<Message> responses, Snapshot? snapshot)
     {
         if (!_core.Log.Unstable.HasEntries && snapshot is null)
@@ -151,7 +154,9 @@ public sealed partial class RawNode
         Responses = [Applied(committed)],
     };
 
-    /// <summary>What is committed is applied under no term.</summary>
+    /// <summary>
+    /// Creates the response for applied entries. It has no term, because committed entries are valid in every term.
+    /// </summary>
     private Message Applied(EntrySlice committed) => new()
     {
         Type = MessageType.StorageApplyResp,

@@ -3,9 +3,12 @@ using Coordinator.Raft.Core;
 namespace Coordinator.Raft;
 
 /// <summary>
-/// One peer of a Raft group, a synchronous function of its inputs: each call changes the state and piles up work,
-/// <see cref="Ready"/> hands that out. One thread. Invariant: the same options, storage and calls give the same output.
+/// One peer of a Raft group, implemented as a synchronous state machine. Each call updates the state and accumulates
+/// work, which <see cref="Ready"/> returns.
 /// </summary>
+/// <remarks>
+/// This type is not thread-safe. It is deterministic, so the same options, storage and calls produce the same output.
+/// </remarks>
 public sealed partial class RawNode
 {
     private const long SliceBytes = 1024 * 1024;
@@ -13,9 +16,9 @@ public sealed partial class RawNode
     private readonly RaftCore _core;
     private readonly bool _async;
 
-    /// <summary>A follower, with what its storage holds.</summary>
-    /// <exception cref="ArgumentException">An option is out of its range.</exception>
-    /// <exception cref="RaftInvariantException">The storage contradicts itself.</exception>
+    /// <summary>Creates a follower from the contents of its storage.</summary>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
+    /// <exception cref="RaftInvariantException">The stored state is inconsistent.</exception>
     public RawNode(RaftOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -29,21 +32,26 @@ public sealed partial class RawNode
 
     public Term Term => _core.Term;
 
-    /// <summary>Who this peer has voted for in this term.</summary>
+    /// <summary>The candidate that this peer voted for in the current term.</summary>
     public PeerId Vote => _core.Vote;
 
-    /// <summary>The leader of this term, as far as known.</summary>
+    /// <summary>The leader of the current term, if it is known.</summary>
     public PeerId Leader => _core.Leader;
 
     public RaftState State => _core.State;
 
     public bool IsLeader => _core.State == RaftState.Leader;
 
-    /// <summary>The term of an entry of this log, written or not; null outside [FirstIndex - 1, LastIndex].</summary>
+    /// <summary>
+    /// Returns the term of a stored or unstable entry, or <see langword="null"/> if the index is outside [FirstIndex -
+    /// 1, LastIndex].
+    /// </summary>
     public Term? TermAt(long index) => _core.Log.TryGetTerm(index, out Term term) ? term : null;
 
-    /// <summary>Entries of this log, written or not, from <paramref name="lo"/> until before <paramref name="hi"/>; as
-    /// many as are at hand in one run, and at least one.</summary>
+    /// <summary>
+    /// Returns stored or unstable entries from <paramref name="lo"/> up to but excluding <paramref name="hi"/>. The
+    /// result can be shorter than the range, but contains at least one entry.
+    /// </summary>
     public EntrySlice Entries(long lo, long hi) => _core.Log.Slice(lo, hi, SliceBytes);
 
     public long CommitIndex => _core.Log.Committed;
@@ -52,63 +60,74 @@ public sealed partial class RawNode
 
     public long FirstIndex => _core.Log.FirstIndex;
 
-    /// <summary>A leader's snapshot has come, and is not stored yet.</summary>
+    /// <summary>Whether a snapshot from the leader has been received but not yet stored.</summary>
     public bool HasUnstoredSnapshot => _core.Log.Unstable.Snapshot is not null;
 
     public long LastIndex => _core.Log.LastIndex;
 
     public Term LastTerm => _core.Log.Last.Term;
 
-    /// <summary>An entry of the present term is committed; until then a leader doesn't know what else is.</summary>
+    /// <summary>
+    /// Whether an entry of the current term is committed. Until then, a leader does not know the true commit index.
+    /// </summary>
     public bool CommittedInCurrentTerm => _core.CommittedInCurrentTerm;
 
-    /// <summary>Who leadership is being handed to; none: nobody.</summary>
+    /// <summary>
+    /// The target of the current leadership transfer, or <see cref="PeerId.None"/> if no transfer is in progress.
+    /// </summary>
     public PeerId LeadTransferee => _core.LeadTransferee;
 
     public Configuration Configuration => _core.Configuration;
 
     internal ElectionTimer ElectionTimer => _core.ElectionTimer;
 
-    /// <summary>One tick of time has passed.</summary>
+    /// <summary>Advances the logical clock by one tick.</summary>
     public void Tick() => _core.Tick();
 
     /// <summary>
-    /// To be called before anything else after a time without ticks that all peers had agreed on: the election time-out
-    /// and the check for a quorum begin anew.
+    /// Restarts the election timeout and the quorum check. Call this first after a period without ticks on which all
+    /// peers had agreed.
     /// </summary>
     public void Wake() => _core.Wake();
 
     /// <summary>
-    /// This leader has nothing to tell anybody: every peer's log is known to match the own to its end, all of it is
-    /// committed and applied, and neither a read, a transfer nor a joint configuration is under way.
+    /// Whether this peer is a leader with nothing to send. Every peer's log fully matches, all entries are committed
+    /// and applied, and no read, transfer or joint configuration is in progress.
     /// </summary>
     public bool IsLeaderAtRest => _core.IsLeaderAtRest && !HasReady;
 
-    /// <summary>Starts an election, unless this peer leads or may not.</summary>
+    /// <summary>Starts an election, unless this peer is already the leader or is not eligible.</summary>
     public void Campaign() => _core.Step(new Message { Type = MessageType.Hup, From = Id });
 
-    /// <summary>Appends an entry, or sends it to the leader.</summary>
-    /// <param name="stamp">Goes beside the payload, for the application's clock.</param>
+    /// <summary>Appends an entry, or forwards it to the leader.</summary>
+    /// <param name="stamp">An application timestamp that is stored with the payload.</param>
     public ProposalResult Propose(ReadOnlyMemory<byte> data, long stamp = 0) =>
         _core.Propose([new Proposal(data, stamp)]);
 
-    /// <summary>Appends all entries or none, within <see cref="RaftOptions.MaxUncommittedBytes"/>.</summary>
+    /// <summary>Appends either all entries or none, subject to <see cref="RaftOptions.MaxUncommittedBytes"/>.</summary>
     /// <exception cref="ArgumentException">The batch is empty.</exception>
     public ProposalResult Propose(ReadOnlySpan<Proposal> proposals) => Propose(proposals, reserve: 0);
 
-    /// <summary>Appends entries, all or none, in one message to each follower as far as the limits allow.</summary>
-    /// <param name="reserve">For these the uncommitted tail may grow by so many bytes beyond its limit.</param>
-    /// <exception cref="ArgumentException">There are none.</exception>
+    /// <summary>
+    /// Appends either all entries or none, and sends them to each follower in one message if the limits allow.
+    /// </summary>
+    /// <param name="reserve">
+    /// The number of bytes by which these entries can exceed the limit on uncommitted entries.
+    /// </param>
+    /// <exception cref="ArgumentException">The batch is empty.</exception>
     public ProposalResult Propose(ReadOnlySpan<Proposal> proposals, long reserve = 0) => proposals.IsEmpty
-        ? throw new ArgumentException("Nothing to propose: the batch is empty.", nameof(proposals))
+        ? throw new ArgumentException("The batch of proposals is empty.", nameof(proposals))
         : _core.Propose(proposals, reserve);
 
-    /// <summary>Payload bytes until <see cref="RaftOptions.MaxUncommittedBytes"/>; below 0: one large proposal has exceeded it.</summary>
+    /// <summary>
+    /// The number of payload bytes left under <see cref="RaftOptions.MaxUncommittedBytes"/>. The value is negative if a
+    /// large proposal exceeded the limit.
+    /// </summary>
     public long UncommittedRoom => _core.UncommittedRoom;
 
     /// <summary>
-    /// Puts a membership change in the log. The leader turns it into an empty entry if another may be under way, or it
-    /// doesn't fit the configuration; see <see cref="RaftOptions.DisableConfChangeValidation"/>.
+    /// Proposes a membership change. The leader replaces it with an empty entry if another change may be pending or if
+    /// the change is invalid for the configuration. See <see cref="RaftOptions.DisableConfChangeValidation"/>.
     /// </summary>
     public ProposalResult ProposeConfChange(ConfChangeV2 change)
     {
@@ -124,17 +143,17 @@ public sealed partial class RawNode
     }
 
     /// <summary>
-    /// A membership change takes effect. To be called when its entry is applied, unless the application decides to
-    /// ignore it.
+    /// Puts a membership change into effect. Call this when the change's entry is applied, unless the application
+    /// decides to ignore the change.
     /// </summary>
-    /// <exception cref="RaftInvariantException">It can't be applied to the present configuration.</exception>
+    /// <exception cref="RaftInvariantException">The change cannot be applied to the current configuration.</exception>
     public ConfState ApplyConfChange(ConfChangeV2 change)
     {
         ArgumentNullException.ThrowIfNull(change);
         return _core.ApplyConfChange(change);
     }
 
-    /// <summary>A message from another peer, or a response of the own storage.</summary>
+    /// <summary>Processes a message from another peer or a response from local storage.</summary>
     public StepResult Step(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -150,33 +169,38 @@ public sealed partial class RawNode
     }
 
     /// <summary>
-    /// Asks for an index that a linearizable read needs; the answer comes as a <see cref="ReadState"/> with the same
-    /// context, or never, if leadership changes or a message is lost.
+    /// Requests the index for a linearizable read. The result arrives as a <see cref="ReadState"/> with the same
+    /// context. No result arrives if leadership changes or a message is lost.
     /// </summary>
     public void ReadIndex(ReadOnlyMemory<byte> context) =>
         _core.Step(new Message { Type = MessageType.ReadIndex, Context = context });
 
-    /// <summary>Hands leadership to a voter. A follower sends the wish to its leader.</summary>
+    /// <summary>Transfers leadership to a voter. A follower forwards the request to its leader.</summary>
     public void TransferLeader(PeerId transferee) =>
         _core.Step(new Message { Type = MessageType.TransferLeader, From = transferee });
 
     /// <summary>
-    /// A follower forgets its leader, and may vote for another at once. Not with lease-based reads.
+    /// Makes a follower forget its leader, so that it can vote for another peer immediately. This has no effect with
+    /// lease-based reads.
     /// </summary>
     public void ForgetLeader() => _core.Step(new Message { Type = MessageType.ForgetLeader });
 
     /// <summary>
-    /// An entry is known to be committed, from whomever: if this log has it, so is all before it. Helps a group whose
-    /// last leader has left it and told nobody; a leader knows better, and ignores it.
+    /// Reports that an entry is known to be committed. If this log contains the entry, it is committed locally together
+    /// with all earlier entries.
     /// </summary>
+    /// <remarks>
+    /// This helps a group whose last leader left without announcing the commit index. A leader ignores the call.
+    /// </remarks>
     public void LearnCommitted(long index, Term term) => _core.LearnCommitted(index, term);
 
-    /// <summary>The last message to a peer didn't reach it.</summary>
+    /// <summary>Reports that the last message to a peer was not delivered.</summary>
     public void ReportUnreachable(PeerId peer) =>
         _core.Step(new Message { Type = MessageType.Unreachable, From = peer });
 
     /// <summary>
-    /// A snapshot sent to a peer has arrived, or not. Every one must be reported, or the peer waits for it for ever.
+    /// Reports whether a snapshot was delivered to a peer. Every snapshot must be reported, or replication to that peer
+    /// stays paused forever.
     /// </summary>
     public void ReportSnapshot(PeerId peer, SnapshotStatus status) => _core.Step(new Message
     {
@@ -185,7 +209,7 @@ public sealed partial class RawNode
         Reject = status == SnapshotStatus.Failed,
     });
 
-    /// <summary>A copy of everything there is to see.</summary>
+    /// <summary>Returns a copy of this peer's observable state.</summary>
     public Status GetStatus() => new()
     {
         Id = Id,

@@ -1,14 +1,14 @@
 namespace Coordinator.Raft;
 
-/// <summary>How a leader makes sure that it still leads before it answers a ReadIndex request.</summary>
+/// <summary>Specifies how a leader confirms its leadership before it responds to a ReadIndex request.</summary>
 public enum ReadOnlyOption : byte
 {
-    /// <summary>It asks a quorum.</summary>
+    /// <summary>The leader confirms its leadership with a quorum.</summary>
     Safe,
 
     /// <summary>
-    /// It trusts its lease: no round trip, but stale where clocks drift or pause. Needs
-    /// <see cref="RaftOptions.CheckQuorum"/>.
+    /// The leader relies on its lease. This saves a round trip, but reads can be stale if clocks drift or pause.
+    /// Requires <see cref="RaftOptions.CheckQuorum"/>.
     /// </summary>
     LeaseBased,
 }

@@ -1,31 +1,36 @@
 namespace Coordinator.Raft;
 
-/// <summary>
-/// What is to be done now. Without asynchronous storage writes: write Entries, HardState and Snapshot durably, send
-/// Messages, apply Snapshot and CommittedEntries, and call <see cref="RawNode.Advance"/>. With them, the storage work
-/// is also in Messages, as <see cref="MessageType.StorageAppend"/> and <see cref="MessageType.StorageApply"/>; do that.
-/// </summary>
+/// <summary>The work that the caller must perform next.</summary>
+/// <remarks>
+/// With synchronous storage writes, persist Entries, HardState and Snapshot, send Messages, apply Snapshot and
+/// CommittedEntries, and then call <see cref="RawNode.Advance"/>. With asynchronous writes, process the
+/// <see cref="MessageType.StorageAppend"/> and <see cref="MessageType.StorageApply"/> messages in Messages instead.
+/// </remarks>
 public sealed class Ready
 {
-    /// <summary>Set when it changed.</summary>
+    /// <summary>The new soft state, or <see langword="null"/> if it has not changed.</summary>
     public SoftState? SoftState { get; init; }
 
-    /// <summary>Empty when it didn't change.</summary>
+    /// <summary>The new hard state, or an empty value if it has not changed.</summary>
     public HardState HardState { get; init; }
 
     public IReadOnlyList<ReadState> ReadStates { get; init; } = [];
 
-    /// <summary>To be made durable; all stored entries from the first one's index on go first.</summary>
+    /// <summary>
+    /// The entries to persist. First remove all stored entries at or after the index of the first one.
+    /// </summary>
     public EntrySlice Entries { get; init; }
 
-    /// <summary>Replaces the log and the state.</summary>
+    /// <summary>A snapshot that replaces the log and the state.</summary>
     public Snapshot? Snapshot { get; init; }
 
     public EntrySlice CommittedEntries { get; init; }
 
-    /// <summary>Without asynchronous storage writes, to be sent only after the writes above are durable.</summary>
+    /// <summary>
+    /// The messages to send. With synchronous storage writes, send them only after the writes are durable.
+    /// </summary>
     public IReadOnlyList<Message> Messages { get; init; } = [];
 
-    /// <summary>The write must be durable before it counts: it isn't a commit index alone.</summary>
+    /// <summary>Whether the write must be synced to disk, because it changes more than the commit index.</summary>
     public bool MustSync { get; init; }
 }

@@ -1,13 +1,17 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// The state after applying everything up to <see cref="Index"/>. <see cref="Data"/> is the application's and immutable.
+/// The state after all entries up to <see cref="Index"/> were applied. <see cref="Data"/> is defined by the application
+/// and is immutable.
 /// </summary>
 public sealed record Snapshot(long Index, Term Term, ConfState ConfState, ReadOnlyMemory<byte> Data)
 {
     private readonly ReadOnlyMemory<byte> _data = Data;
 
-    /// <summary>If the snapshot was made by <see cref="WrittenLater"/>, the first to ask writes them, which takes seconds if they are large.</summary>
+    /// <summary>
+    /// The serialized state. For a snapshot from <see cref="WrittenLater"/>, the first access serializes the state,
+    /// which can take seconds if it is large.
+    /// </summary>
     public ReadOnlyMemory<byte> Data
     {
         get => Later?.Value ?? _data;
@@ -16,7 +20,8 @@ public sealed record Snapshot(long Index, Term Term, ConfState ConfState, ReadOn
 
     private Lazy<ReadOnlyMemory<byte>>? Later { get; init; }
 
-    /// <param name="write">Called once, by the first who asks for the data, on whatever thread.</param>
+    /// <summary>Creates a snapshot whose data is serialized on demand.</summary>
+    /// <param name="write">Serializes the state. It is called once, on the thread that first accesses the data.</param>
     public static Snapshot WrittenLater(long index, Term term, ConfState confState, Func<ReadOnlyMemory<byte>> write) =>
         new(index, term, confState, default) { Later = new Lazy<ReadOnlyMemory<byte>>(write) };
 }

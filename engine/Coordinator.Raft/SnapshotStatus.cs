@@ -1,6 +1,6 @@
 namespace Coordinator.Raft;
 
-/// <summary>What became of a snapshot on its way to a follower.</summary>
+/// <summary>The outcome of sending a snapshot to a follower.</summary>
 public enum SnapshotStatus : byte
 {
     Finished,

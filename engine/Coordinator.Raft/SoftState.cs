@@ -1,4 +1,4 @@
 namespace Coordinator.Raft;
 
-/// <summary>What a peer knows and needn't remember: its role, and the leader if there is one.</summary>
+/// <summary>The volatile state of a peer, which consists of its role and the known leader.</summary>
 public readonly record struct SoftState(PeerId Leader, RaftState State);

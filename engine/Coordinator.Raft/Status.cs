@@ -1,6 +1,6 @@
 namespace Coordinator.Raft;
 
-/// <summary>Everything there is to see of a peer, a copy.</summary>
+/// <summary>A copy of a peer's observable state.</summary>
 public sealed record Status
 {
     public required PeerId Id { get; init; }
@@ -10,23 +10,26 @@ public sealed record Status
     public required long FirstIndex { get; init; }
     public required long LastIndex { get; init; }
 
-    /// <summary>Who leadership is being handed to.</summary>
+    /// <summary>The target of the current leadership transfer.</summary>
     public required PeerId LeadTransferee { get; init; }
 
     public required Configuration Configuration { get; init; }
 
-    /// <summary>Each tracked peer, this one included, by ascending id; empty unless this peer leads.</summary>
+    /// <summary>
+    /// The progress of every tracked peer, including this one, ordered by ID. The list is empty unless this peer is the
+    /// leader.
+    /// </summary>
     public required IReadOnlyList<PeerProgress> Progress { get; init; }
 }
 
-/// <summary>What a leader knows of one peer.</summary>
-/// <param name="Match">The logs are known to match up to here.</param>
-/// <param name="Next">The next entry to send.</param>
-/// <param name="PendingSnapshot">The index of the snapshot on its way; 0: none.</param>
-/// <param name="RecentActive">It has answered since the last check for a quorum.</param>
-/// <param name="Paused">Nothing is sent to it at the moment.</param>
-/// <param name="Inflight">Append messages sent and not acknowledged.</param>
-/// <param name="InflightFull">A limit on those is reached.</param>
+/// <summary>A leader's view of one peer.</summary>
+/// <param name="Match">The last index at which the logs are known to match.</param>
+/// <param name="Next">The index of the next entry to send.</param>
+/// <param name="PendingSnapshot">The index of the in-flight snapshot, or 0 if there is none.</param>
+/// <param name="RecentActive">Whether the peer has responded since the last quorum check.</param>
+/// <param name="Paused">Whether sending to the peer is paused.</param>
+/// <param name="Inflight">The number of unacknowledged append messages.</param>
+/// <param name="InflightFull">Whether a limit on in-flight messages has been reached.</param>
 public readonly record struct PeerProgress(
     PeerId Peer,
     ProgressState State,

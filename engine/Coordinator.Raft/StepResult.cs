@@ -1,17 +1,19 @@
 namespace Coordinator.Raft;
 
-/// <summary>What became of a message.</summary>
+/// <summary>The outcome of processing a message.</summary>
 public enum StepResult : byte
 {
-    /// <summary>Processed, or ignored as Raft says.</summary>
+    /// <summary>The message was processed, or was ignored as the protocol requires.</summary>
     Accepted,
 
-    /// <summary>It carried a proposal, and that was dropped.</summary>
+    /// <summary>The message carried a proposal that was dropped.</summary>
     ProposalDropped,
 
-    /// <summary>Refused: only this peer's own storage may send messages of this type.</summary>
+    /// <summary>
+    /// The message was rejected, because only this peer's local storage can send messages of its type.
+    /// </summary>
     UnexpectedLocalMessage,
 
-    /// <summary>An answer from a peer that isn't in the configuration.</summary>
+    /// <summary>The message is a response from a peer that is not in the configuration.</summary>
     UnknownPeer,
 }

@@ -1,6 +1,6 @@
 namespace Coordinator.Raft;
 
-/// <summary>A Raft term (§5.1). At most one leader is elected in each. 0: before the first.</summary>
+/// <summary>A Raft term (§5.1), in which at most one leader is elected. Zero precedes the first term.</summary>
 public readonly record struct Term(long Value) : IComparable<Term>
 {
     public static readonly Term Zero;

@@ -5,10 +5,11 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// What all parts of a replica go by. Invariant: each value has one part that sets it, and the others read it: <see cref="ReplicaMachine"/>
-/// the time and the activation, <see cref="EntryApplier"/> the state, <see cref="ReplicaService"/> the service. All add to the effects.
-/// </summary>
+/// <summary>The state that all components of a replica share.</summary>
+/// <remarks>
+/// Each value has one writer. <see cref="ReplicaMachine"/> sets the time and the activation, <see cref="EntryApplier"/>
+/// sets the state, and <see cref="ReplicaService"/> sets the service state. All components add to the effects.
+/// </remarks>
 internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, CoordinationState state, long nowUs)
 {
     private Activation? _activation;
@@ -19,15 +20,15 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
 
     public ReplicaEffects Effects { get; } = new();
 
-    /// <summary>As of the beginning of the turn.</summary>
+    /// <summary>The monotonic time at the start of the turn.</summary>
     public long NowUs { get; set; } = nowUs;
 
-    /// <summary>The silo's wall clock then.</summary>
+    /// <summary>The silo's wall-clock time at the start of the turn.</summary>
     public long UnixMs { get; set; }
 
     public ServiceState Service { get; set; } = ServiceState.Running;
 
-    /// <summary>As far as applied.</summary>
+    /// <summary>The replicated state as of the applied index.</summary>
     public CoordinationState State { get; set; } = state;
 
     public Activation Activation
@@ -52,7 +53,7 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
         Revision = State.Revision,
     };
 
-    /// <summary>Of the own log, written or not, above what the state has applied.</summary>
+    /// <summary>Returns the stored and unstable entries of the local log that the state has not applied.</summary>
     public IEnumerable<Entry> UnappliedEntries()
     {
         for (long index = State.AppliedIndex + 1; index <= Raft.LastIndex;)

@@ -5,48 +5,60 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What the shell has to do after a turn, in any order but this: nothing of a later turn before what is here.
-/// Reused between turns; the shell is done with it before it begins the next turn.
+/// The work that the host must perform after a turn. The items can be processed in any order, but before those of a
+/// later turn. The instance is reused, so the host must finish with it before the next turn begins.
 /// </summary>
 public sealed class ReplicaEffects
 {
-    /// <summary>Messages for other peers; losing one is allowed.</summary>
+    /// <summary>The messages for other peers. Delivery is best effort.</summary>
     public List<Envelope> Send { get; } = [];
 
-    /// <summary>A write to begin; its outcome comes back through <see cref="ReplicaMachine.WriteEnded"/>.</summary>
+    /// <summary>A write to start. Report its outcome through <see cref="ReplicaMachine.WriteEnded"/>.</summary>
     public PeerWrite? Persist { get; internal set; }
 
-    /// <summary>Read the own row's epoch now, for this activation; back through <see cref="ReplicaMachine.EpochRead"/>
-    /// (rule 6). Null: not needed.</summary>
+    /// <summary>
+    /// The activation for which to read the epoch from the peer's row (rule 6), or <see langword="null"/> if no read is
+    /// needed. Report the result through <see cref="ReplicaMachine.EpochRead"/>.
+    /// </summary>
     public long? ReadEpoch { get; internal set; }
 
     /// <summary>
-    /// Chunks to write, unfenced; back through <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.
+    /// Snapshot chunks to write without the fence. Report completion through
+    /// <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.
     /// </summary>
     public SnapshotBytes? WriteSnapshot { get; internal set; }
 
-    /// <summary>Activate again, conditionally (rule 4), retrying while the database is away; back through
-    /// <see cref="ReplicaMachine.Reactivated"/> or <see cref="ReplicaMachine.Halt"/>.</summary>
+    /// <summary>
+    /// A request for a conditional reactivation (rule 4), to be retried while the database is unavailable. Report the
+    /// outcome through <see cref="ReplicaMachine.Reactivated"/> or <see cref="ReplicaMachine.Halt"/>.
+    /// </summary>
     public ReactivationRequest? Reactivate { get; internal set; }
 
-    /// <summary>To be put on disk beside the silo, in the place of what is there; back through
-    /// <see cref="ReplicaMachine.WitnessRecorded"/>. One at a time.</summary>
+    /// <summary>
+    /// The new contents of the durability marker. Only one write is in flight at a time. Report completion through
+    /// <see cref="ReplicaMachine.WitnessRecorded"/>.
+    /// </summary>
     public StorageWitness? RecordWitness { get; internal set; }
 
-    /// <summary>This replica's storage was found in this turn to have gone back in time, and why: an alarm.</summary>
+    /// <summary>The reason for an alarm, if this turn found that the replica's storage was rolled back.</summary>
     public string? WentBack { get; internal set; }
 
-    /// <summary>The snapshot now in force: chunks of older ones are garbage.</summary>
+    /// <summary>The snapshot that is now current. The chunks of older snapshots can be deleted.</summary>
     public SnapshotPointer? SnapshotInForce { get; internal set; }
 
     public List<(CommandTicket Ticket, CommandAnswer Answer)> Completed { get; } = [];
 
-    /// <summary>Acquires that now wait in the log, with the index that names the wait. Not final.</summary>
+    /// <summary>
+    /// The acquires that are now queued, each with the log index that identifies its wait. Their final results follow
+    /// later.
+    /// </summary>
     public List<(CommandTicket Ticket, long WaitIndex)> Queued { get; } = [];
 
     public List<(QueryTicket Ticket, QueryAnswer Answer)> Answered { get; } = [];
 
-    /// <summary>In the order of their submission. A page may be shared by several: it is only read.</summary>
+    /// <summary>
+    /// The completed watches, in submission order. Several watches can share a page, so pages must not be modified.
+    /// </summary>
     public List<(WatchTicket Ticket, WatchPage Page)> WatchesAnswered { get; } = [];
 
     public List<(SaveTicket Ticket, SaveOutcome Outcome)> Saved { get; } = [];
@@ -55,19 +67,22 @@ public sealed class ReplicaEffects
 
     public List<EndedSession> SessionsEnded { get; } = [];
 
-    /// <summary>For the log alone.</summary>
+    /// <summary>Warnings that the host only logs.</summary>
     public List<ReplicaWarning> Warnings { get; } = [];
 
-    /// <summary>An index that a caller has seen, and the group does not have: an alarm (rule 23). 0: none.</summary>
+    /// <summary>
+    /// An index that a caller has seen but the group does not have, or 0 if there is none. It raises an alarm (rule
+    /// 23).
+    /// </summary>
     public long WitnessedIndex { get; internal set; }
 
-    /// <summary>The leader or this replica's role changed.</summary>
+    /// <summary>Whether the leader or this replica's role changed.</summary>
     public bool LeadershipChanged { get; internal set; }
 
-    /// <summary>This replica ended its service in this turn; why is in its status.</summary>
+    /// <summary>Whether this replica went out of service in this turn. Its status contains the reason.</summary>
     public bool Halted { get; internal set; }
 
-    /// <summary>All that the database or another peer would see.</summary>
+    /// <summary>Discards all effects that the database or another peer would observe.</summary>
     internal void DropWork()
     {
         Send.Clear();
@@ -97,6 +112,7 @@ public sealed class ReplicaEffects
     }
 }
 
-/// <param name="Epoch">The activation whose storage is in doubt.</param>
-/// <param name="AcknowledgedWriteSeq">A row below this went back in time.</param>
+/// <summary>A request to reactivate a peer.</summary>
+/// <param name="Epoch">The epoch of the activation whose write has an unknown outcome.</param>
+/// <param name="AcknowledgedWriteSeq">The last acknowledged write. A row with a lower number was rolled back.</param>
 public sealed record ReactivationRequest(long Epoch, long AcknowledgedWriteSeq);

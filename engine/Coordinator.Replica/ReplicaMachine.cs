@@ -6,11 +6,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// One replica of one group: Raft, the coordination state, open requests, and the order of persisting and sending. A
-/// pure machine: a turn is <see cref="BeginTurn(long, long)"/>, any number of events, <see cref="EndTurn"/>; what comes out is
-/// <see cref="ReplicaEffects"/>. Invariant: nothing that names a term, a vote, or a log leaves before it is durable;
-/// nothing is answered before a quorum has it.
+/// One replica of one group. It combines Raft, the coordination state and the pending requests, and orders writes and
+/// messages.
 /// </summary>
+/// <remarks>
+/// The replica is a pure state machine. A turn consists of <see cref="BeginTurn(long, long)"/>, any number of events
+/// and <see cref="EndTurn"/>, which returns <see cref="ReplicaEffects"/>. No message that depends on a term, vote or
+/// log entry is sent before that state is durable. No command completes before a quorum has stored it.
+/// </remarks>
 public sealed class ReplicaMachine
 {
     private readonly ReplicaContext _replica;
@@ -38,14 +41,18 @@ public sealed class ReplicaMachine
     private ulong _activationCount;
     private long _tickedUs;
 
-    /// <param name="loaded">From an activation that has committed (rule 2).</param>
-    /// <param name="nowUs">Monotonic time, microseconds; its zero is of no importance.</param>
-    /// <param name="evidence">What to compare the storage with before it takes part; null: it takes part at once.</param>
+    /// <summary>Creates a replica from a peer's stored state.</summary>
+    /// <param name="loaded">The state loaded after the activation committed (rule 2).</param>
+    /// <param name="nowUs">The monotonic time in microseconds, with an arbitrary origin.</param>
+    /// <param name="evidence">
+    /// The data to compare the storage with before the replica participates, or <see langword="null"/> to participate
+    /// immediately.
+    /// </param>
     /// <remarks>
-    /// A stored state of a feature level that this program does not support stops the replica at once; damaged storage
-    /// quarantines it.
+    /// The replica stops immediately if the stored feature level is not supported, and is quarantined if the storage is
+    /// damaged.
     /// </remarks>
-    /// <exception cref="InvalidDataException">The stored snapshot does not hold a state.</exception>
+    /// <exception cref="InvalidDataException">The stored snapshot is invalid.</exception>
     public ReplicaMachine(ReplicaOptions options, LoadedPeer loaded, long nowUs, StorageEvidence? evidence = null)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -102,19 +109,19 @@ public sealed class ReplicaMachine
 
     public bool IsLeader => _replica.IsLeader;
 
-    /// <summary>The state as applied so far: for serializable reads and for checks.</summary>
+    /// <summary>The state as of the applied index, for serializable reads and invariant checks.</summary>
     public CoordinationState State => _replica.State;
 
-    /// <summary>For checks: the Raft core of the present activation.</summary>
+    /// <summary>The Raft node of the current activation, for invariant checks.</summary>
     public RawNode Raft => _replica.Raft;
 
-    /// <summary>Until the next input it needs no tick, and asks nothing of its storage.</summary>
+    /// <summary>Whether the replica needs no ticks and makes no storage requests until its next input.</summary>
     public bool IsQuiesced => _quiescence.IsQuiesced;
 
-    /// <summary>For checks: Raft has a snapshot that the state has not.</summary>
+    /// <summary>Whether Raft has a snapshot that the state has not loaded yet. Used by invariant checks.</summary>
     internal bool IsInstalling => _replica.Writes.Installing is not null;
 
-    /// <summary>For checks.</summary>
+    /// <summary>An observer of applied entries, for invariant checks.</summary>
     internal AppliedHook? Applied
     {
         get => _applier.Hook;
@@ -127,8 +134,11 @@ public sealed class ReplicaMachine
     /// </summary>
     public void BeginTurn(long nowUs) => BeginTurn(nowUs, _replica.UnixMs);
 
-    /// <param name="nowUs">As at the creation.</param>
-    /// <param name="unixMs">The silo's wall clock. It holds back the runs of jobs while this replica leads, and does nothing else.</param>
+    /// <summary>Begins a turn.</summary>
+    /// <param name="nowUs">The monotonic time, from the same clock as in the constructor.</param>
+    /// <param name="unixMs">
+    /// The silo's wall-clock time. A leader records it in commands and uses it to reject job runs that are not due.
+    /// </param>
     public void BeginTurn(long nowUs, long unixMs)
     {
         _replica.UnixMs = unixMs;
@@ -136,7 +146,7 @@ public sealed class ReplicaMachine
         _replica.NowUs = Math.Max(_replica.NowUs, nowUs);
     }
 
-    /// <summary>Ends the turn: proposes what was asked for, ticks, and gives out the work.</summary>
+    /// <summary>Ends the turn. Proposes the collected requests, ticks Raft and returns the work for the host.</summary>
     public ReplicaEffects EndTurn()
     {
         if (!IsQuiesced)
@@ -153,7 +163,7 @@ public sealed class ReplicaMachine
             Tick();
             DrainRaft();
         }
-        // What it applied may have ended its service.
+        // Applying entries may have taken the replica out of service.
         if (Service == ServiceState.Running)
         {
             _reads.Serve();
@@ -193,28 +203,32 @@ public sealed class ReplicaMachine
         PossibleLevel = !IsLeader ? 0 : State.FeatureLevel >= _replica.Options.SupportedLevel ? State.FeatureLevel : _raises.LevelOfAll(),
     };
 
-    /// <summary>Jobs that have not succeeded in time. Costs a walk over all of them, and wakes nobody.</summary>
+    /// <summary>
+    /// Counts the jobs that have not succeeded in time. This scans all jobs and does not wake a quiesced group.
+    /// </summary>
     public int CountLateJobs() => LateJobs.Count(State.Jobs, _replica.UnixMs);
 
-    /// <summary>Waits that an operator should look at, as the leader knows them. Costs a walk over all of them, and wakes nobody.</summary>
+    /// <summary>
+    /// Finds the long waits that an operator should examine. This scans all waits and does not wake a quiesced group.
+    /// </summary>
     public LongWaits FindLongWaits() => State.FindLongWaits(_time.NowUs);
 
-    /// <summary>A Raft message from another peer.</summary>
+    /// <summary>Processes a Raft message from another peer.</summary>
     public void Receive(Envelope envelope)
     {
         ArgumentNullException.ThrowIfNull(envelope);
         _incoming.Receive(envelope);
     }
 
-    /// <summary>The transport could not reach a peer.</summary>
+    /// <summary>Reports that the transport could not reach a peer.</summary>
     public void ReportUnreachable(PeerId peer)
     {
-        // From who sleeps nothing is on its way to anybody: a follower's death is no reason to wake all groups at once.
+        // A quiesced replica has no messages in flight, and a follower's failure must not wake all groups at once.
         if (Service == ServiceState.Running && !IsQuiesced)
             Raft.ReportUnreachable(peer);
     }
 
-    /// <summary>What became of sending a snapshot.</summary>
+    /// <summary>Reports the outcome of sending a snapshot.</summary>
     public void ReportSnapshot(PeerId peer, SnapshotStatus status)
     {
         if (Service != ServiceState.Running)
@@ -223,7 +237,9 @@ public sealed class ReplicaMachine
         Raft.ReportSnapshot(peer, status);
     }
 
-    /// <summary>Asks for an election now instead of after the time-out: all peers have just been started.</summary>
+    /// <summary>
+    /// Starts an election without waiting for the timeout. Use this when all peers have just started.
+    /// </summary>
     public void Campaign()
     {
         _quiescence.Touch();
@@ -231,14 +247,14 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// For so long another replica is left to begin the first election: this one votes, and asks for votes only if it is told
-    /// to. Ends with the first leader or term that it hears of.
+    /// Lets another replica start the first election for the given time. This replica still votes, but campaigns only
+    /// on request. The period ends early when the replica learns of a leader or a new term.
     /// </summary>
     public void LeaveElection(long forUs) => _elections.Leave(forUs);
 
     /// <summary>
-    /// The connection to the leader's silo is lost: whoever asks for this replica's vote need not wait until the leader
-    /// has been silent for an election time-out (rule 26).
+    /// Reports that the connection to the leader's silo is lost. This replica can then grant its vote without waiting
+    /// for an election timeout (rule 26).
     /// </summary>
     public void ForgetLeader(PeerId leader)
     {
@@ -248,7 +264,10 @@ public sealed class ReplicaMachine
         Raft.ForgetLeader();
     }
 
-    /// <summary>Nothing happens while the peer lags far behind: whoever wishes it asks again.</summary>
+    /// <summary>
+    /// Requests a leadership transfer. The request is ignored while the target is far behind, and the caller must
+    /// repeat it.
+    /// </summary>
     public void TransferLeadership(PeerId to)
     {
         if (Service != ServiceState.Running)
@@ -257,13 +276,16 @@ public sealed class ReplicaMachine
         _transfer.Ask(to);
     }
 
-    /// <summary>A caller's command. Completed once it is decided, refused at once unless this replica leads.</summary>
+    /// <summary>
+    /// Submits a command. It completes when its outcome is decided, or is rejected immediately if this replica is not
+    /// the leader.
+    /// </summary>
     public void Submit(CommandTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
         if (IsLeader && ticket.Command.AdvanceTime is not null && State.NextDueUs == long.MaxValue)
         {
-            // Nobody's time is in it (rule 12).
+            // Nothing depends on log time, so no entry is needed (rule 12).
             _commands.Complete(ticket, new CommandResult());
             return;
         }
@@ -285,7 +307,10 @@ public sealed class ReplicaMachine
         _reads.Submit(ticket);
     }
 
-    /// <summary>Taken in one turn, after a read round, so that all acknowledged before is in it.</summary>
+    /// <summary>
+    /// Requests a snapshot. It is taken within one turn after a read round, so it contains every write that was
+    /// acknowledged before the request.
+    /// </summary>
     public void Submit(SaveTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
@@ -301,28 +326,30 @@ public sealed class ReplicaMachine
         _watches.Submit(ticket);
     }
 
-    /// <summary>Nobody waits for this ticket any more; the command itself stands.</summary>
+    /// <summary>Abandons a ticket whose caller has stopped waiting. The command itself is not canceled.</summary>
     public void Forget(CommandTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
         _commands.Forget(ticket);
     }
 
-    /// <summary>Nobody waits for this ticket any more: it will not be answered.</summary>
+    /// <summary>Abandons a watch whose caller has stopped waiting. The ticket is never completed.</summary>
     public void Forget(WatchTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
         _watches.Forget(ticket);
     }
 
-    /// <summary>The outcome of the write in flight. Anything but committed leaves its fate open (rule 4).</summary>
+    /// <summary>
+    /// Reports the outcome of the in-flight write. Any outcome other than committed is treated as unknown (rule 4).
+    /// </summary>
     public void WriteEnded(long epoch, WriteOutcome outcome)
     {
         if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
             return;
         if (outcome != WriteOutcome.Committed)
         {
-            _service.Suspend($"A write ended as {outcome}.");
+            _service.Suspend($"A database write was not confirmed ({outcome}).");
             return;
         }
         _epochs.WriteConfirmed();
@@ -333,9 +360,9 @@ public sealed class ReplicaMachine
         _outgoing.Release();
     }
 
-    /// <summary>The own row's epoch as read by the last <see cref="ReplicaEffects.ReadEpoch"/>.</summary>
-    /// <param name="asked">The activation that asked.</param>
-    /// <param name="stored">Null: the row is missing.</param>
+    /// <summary>Reports the result of the last <see cref="ReplicaEffects.ReadEpoch"/>.</summary>
+    /// <param name="asked">The epoch of the activation that requested the read.</param>
+    /// <param name="stored">The epoch in the peer's row, or <see langword="null"/> if the row is missing.</param>
     public void EpochRead(long asked, long? stored)
     {
         long own = _replica.Stored.Epoch;
@@ -344,14 +371,14 @@ public sealed class ReplicaMachine
         if (stored == own && _epochs.ExpectedEpoch == own)
             _epochs.ReadConfirmed();
         else if (stored > own)
-            Halt(ServiceState.Stopped, $"Activation {stored} has taken over from {own}: another silo uses this database. Stop one of them.");
+            Halt(ServiceState.Stopped, $"Activation {stored} has taken over from activation {own}, because another server uses this database. Stop one of the servers.");
         else if (stored is null)
-            Halt(ServiceState.Quarantined, "The peer's row is missing: it comes back only under a new peer id.");
+            Halt(ServiceState.Quarantined, "The peer's database row is missing. The peer can rejoin only with a new peer ID.");
         else
-            WentBack($"The database went back in time: activation {stored} is stored, and activation {_epochs.ExpectedEpoch} was heard.");
+            WentBack($"The database was rolled back: it stores activation {stored}, but another peer has seen activation {_epochs.ExpectedEpoch}.");
     }
 
-    /// <summary>The epoch could not be read; whoever waits for it asks again.</summary>
+    /// <summary>Reports that the epoch could not be read. The read is retried if anything is waiting for it.</summary>
     public void EpochUnavailable(long asked)
     {
         if (asked == _replica.Stored.Epoch)
@@ -364,8 +391,10 @@ public sealed class ReplicaMachine
     public void SnapshotWritten(long epoch, long id, bool durable) =>
         SnapshotWritten(epoch, id, durable && Service == ServiceState.Running ? _replica.Activation.Snapshots.CountBytesBeingWritten() : null);
 
-    /// <summary>What became of writing a snapshot's chunks.</summary>
-    /// <param name="bytes">Of all of them; null: they are not known to be durable.</param>
+    /// <summary>Reports the outcome of writing a snapshot's chunks.</summary>
+    /// <param name="bytes">
+    /// The total size of the chunks, or <see langword="null"/> if they are not known to be durable.
+    /// </param>
     public void SnapshotWritten(long epoch, long id, long? bytes)
     {
         if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
@@ -377,7 +406,10 @@ public sealed class ReplicaMachine
             _replica.Writes.Prepare(prepared);
     }
 
-    /// <summary>Activated again (rule 4): HardState and log as stored, the applied state stays.</summary>
+    /// <summary>
+    /// Resumes after a reactivation (rule 4). The hard state and the log are reloaded from storage, and the applied
+    /// state is retained.
+    /// </summary>
     public void Reactivated(LoadedPeer loaded)
     {
         ArgumentNullException.ThrowIfNull(loaded);
@@ -393,7 +425,9 @@ public sealed class ReplicaMachine
         _applier.MembershipChanged();
     }
 
-    /// <summary>The file beside the silo has on disk what the last <see cref="ReplicaEffects.RecordWitness"/> held.</summary>
+    /// <summary>
+    /// Reports that the last <see cref="ReplicaEffects.RecordWitness"/> is persisted in the durability marker.
+    /// </summary>
     public void WitnessRecorded(StorageMark mark)
     {
         _history.Recorded(mark);
@@ -406,15 +440,17 @@ public sealed class ReplicaMachine
             Receive(envelope);
     }
 
-    /// <summary>The storage is older than it once was: this replica takes no part any more (rule 4).</summary>
+    /// <summary>Quarantines the replica because its storage was rolled back (rule 4).</summary>
     public void WentBack(string why) => _service.WentBack(why);
 
-    /// <summary>Ends this replica's service; open requests end with what is known of them.</summary>
+    /// <summary>
+    /// Takes this replica out of service. Pending requests complete with whatever is known about their outcome.
+    /// </summary>
     public void Halt(ServiceState state, string why) => _service.Halt(state, why);
 
     /// <summary>
-    /// An exception ended the turn halfway: an invariant is broken, or stored bytes are no command. What was decided is
-    /// answered, once; what the turn would have sent or written stays here.
+    /// Stops the replica after an exception aborted a turn, because of a broken invariant or an unparsable entry.
+    /// Decided requests are still completed once. The turn's messages and writes are discarded.
     /// </summary>
     public ReplicaEffects Break(string why)
     {
@@ -428,7 +464,7 @@ public sealed class ReplicaMachine
         _history.Begin(evidence);
         if (Service != ServiceState.Running)
             return;
-        Halt(ServiceState.Comparing, "It has yet to compare its storage with what others have seen of it.");
+        Halt(ServiceState.Comparing, "The peer has not yet verified its storage with the other peers.");
         if (evidence.VerdictOn(_replica.Stored) is { } verdict)
             WentBack(verdict);
     }
@@ -441,10 +477,10 @@ public sealed class ReplicaMachine
         _peers.ForgetTimes();
     }
 
-    // Who sleeps hears nobody, and wakes when it is asked.
+    // A quiesced leader receives no messages, but wakes for the next request.
     private bool IsServing => IsLeader && Raft.CommittedInCurrentTerm && (IsQuiesced || IsAnswered);
 
-    // A database that stalls confirms no epoch: then neither a read nor a write would be answered.
+    // A stalled database confirms no epoch, so neither reads nor writes could complete.
     private bool IsAnswered => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
         && _replica.NowUs - _epochs.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs;
 
@@ -453,10 +489,11 @@ public sealed class ReplicaMachine
         long elapsed = _replica.NowUs - _tickedUs;
         if (elapsed < _replica.Options.TickUs)
             return;
-        // After a pause one tick: the messages that waited have been heard, and an election would answer nothing.
+        // Tick only once after a pause. The queued messages have just been processed, so an election would be
+        // pointless.
         _tickedUs = elapsed > 2 * _replica.Options.TickUs ? _replica.NowUs : _tickedUs + _replica.Options.TickUs;
         _warnings.Tick(elapsed);
-        // Before the tick: that may forget who has answered since the last check for a quorum.
+        // Run this before the tick, which may reset the record of peers that responded since the last quorum check.
         _transfer.WatchStorage(elapsed);
         _quiescence.Tick(IsIdle() && !_comparison.IsPending);
         _elections.Tick();
@@ -475,7 +512,9 @@ public sealed class ReplicaMachine
         _warnings.Reset();
     }
 
-    /// <summary>Nothing to do, now or at any time by itself. A look at the own epoch doesn't count.</summary>
+    /// <summary>
+    /// Returns whether the replica has no current or scheduled work. Epoch checks do not count as work.
+    /// </summary>
     private bool IsIdle() => Service == ServiceState.Running && State.NextDueUs == long.MaxValue
         && IsLogSettled() && NobodyWaits() && _history.IsIdle;
 
@@ -497,10 +536,10 @@ public sealed class ReplicaMachine
         _epochs.BeginRead();
     }
 
-    /// <summary>Takes all that Raft has to say until it has nothing more.</summary>
+    /// <summary>Processes Raft's output until there is none left.</summary>
     private void DrainRaft()
     {
-        // While it compares its storage it applies what is stored as committed; there is nothing else.
+        // During the storage comparison, Raft's only output is the entries that are stored as committed.
         while (Service is ServiceState.Running or ServiceState.Comparing && Raft.HasReady)
         {
             Ready ready = Raft.Ready();

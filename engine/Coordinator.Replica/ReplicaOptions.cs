@@ -2,18 +2,22 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>How one replica behaves. Times are microseconds. Everything here may differ between replicas of a group.</summary>
+/// <summary>
+/// Options for one replica. Times are in microseconds. All values can differ between the replicas of a group.
+/// </summary>
 public sealed record ReplicaOptions
 {
-    /// <summary>One Raft tick; the shell gives the replica a turn at least this often.</summary>
+    /// <summary>The duration of a Raft tick. The host must run a turn at least this often.</summary>
     public long TickUs { get; init; } = 50_000;
 
-    /// <summary>The election time-out in ticks; each election draws from [this, 2 × this).</summary>
+    /// <summary>
+    /// The election timeout in ticks. Each election uses a random timeout between this value and twice this value.
+    /// </summary>
     public int ElectionTicks { get; init; } = 10;
 
     public int HeartbeatTicks { get; init; } = 1;
 
-    /// <summary>Seed of the election time-outs; different for each activation.</summary>
+    /// <summary>The seed for the election timeouts. Each activation derives its own seed from it.</summary>
     public ulong Seed { get; init; }
 
     public long MessageBytesMax { get; init; } = 1024 * 1024;
@@ -22,114 +26,157 @@ public sealed record ReplicaOptions
 
     public long InflightBytesMax { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>Bytes of proposals not yet committed; past it a proposal is refused as overloaded.</summary>
+    /// <summary>The maximum size of uncommitted proposals. Further proposals are rejected as overloaded.</summary>
     public long UncommittedBytesMax { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>Bytes of entries that the own storage has not confirmed; past it a leader refuses proposals and hands
-    /// leadership over: its database is too slow to lead (rule 8).</summary>
+    /// <summary>
+    /// The maximum size of the entries that local storage has not confirmed. Above it, the leader's database is too
+    /// slow, so the leader rejects proposals and transfers leadership (rule 8).
+    /// </summary>
     public long UnwrittenBytesMax { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>Leadership is handed to a voter only if that lacks no more of the log: it has to store it while no proposal is taken.</summary>
+    /// <summary>
+    /// The maximum amount of log that the target of a leadership transfer can be missing. No proposals are accepted
+    /// while the target stores it.
+    /// </summary>
     public long HandOverBytesMax { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>A command that has not been decided by then is answered with an unknown outcome. It may still happen.</summary>
+    /// <summary>
+    /// The time after which an undecided command completes with an unknown outcome. The command can still be applied
+    /// later.
+    /// </summary>
     public long CommandTimeoutUs { get; init; } = 10_000_000;
 
-    /// <summary>A linearizable read that found no quorum by then is refused.</summary>
+    /// <summary>The time after which a linearizable read without a quorum is rejected.</summary>
     public long QueryTimeoutUs { get; init; } = 10_000_000;
 
-    /// <summary>A watch that has had nothing to tell for so long is told how far all has been looked through.</summary>
+    /// <summary>The time after which a watch without changes receives a progress notification.</summary>
     public long WatchProgressUs { get; init; } = 5_000_000;
 
-    /// <summary>Watches that wait at this replica; one more is refused.</summary>
+    /// <summary>The maximum number of watches that wait at this replica. Further watches are rejected.</summary>
     public int WatchesMax { get; init; } = 100_000;
 
-    /// <summary>From so many renewals of leases in one turn on, they share an entry.</summary>
+    /// <summary>The minimum number of lease renewals in one turn for them to share an entry.</summary>
     public int SharedRenewalsMin { get; init; } = 4;
 
-    /// <summary>A page of events ends behind the revision that exceeds it.</summary>
+    /// <summary>The target size of a page of events. A page ends after the revision that exceeds this size.</summary>
     public int WatchPageBytes { get; init; } = 256 * 1024;
 
-    /// <summary>A learner further behind the commit index than this is not made a voter.</summary>
+    /// <summary>
+    /// The maximum number of entries by which a learner can lag behind the commit index and still be promoted to a
+    /// voter.
+    /// </summary>
     public long PromotionLagMax { get; init; } = 1_000;
 
-    /// <summary>How long the leader gathers keep-alives into one entry: at most a tenth of the shortest TTL (rule 12).</summary>
+    /// <summary>
+    /// How long the leader batches keep-alives into one entry. The value must be at most a tenth of the shortest TTL
+    /// (rule 12).
+    /// </summary>
     public long KeepAliveGatherUs { get; init; } = 50_000;
 
     /// <summary>
-    /// Of a snapshot that is written as often as <see cref="SnapshotEntries"/> says. One that is n times as long is written after n
-    /// times the entries, up to <see cref="SnapshotStretchMax"/> times.
+    /// The largest snapshot that is written every <see cref="SnapshotEntries"/> entries. A snapshot that is n times as
+    /// large is written after n times as many entries, where n is at most <see cref="SnapshotStretchMax"/>.
     /// </summary>
     internal const long SmallSnapshotBytes = 8 * 1024 * 1024;
 
-    /// <summary>Bounds what a start has to apply again, and the log that is kept in memory.</summary>
+    /// <summary>Limits the number of entries that a restart must replay, and the size of the in-memory log.</summary>
     internal const long SnapshotStretchMax = 4;
 
-    /// <summary>Applied entries since the last snapshot that make a new one due, unless the state is large.</summary>
+    /// <summary>The number of applied entries after which a new snapshot is due, unless the state is large.</summary>
     public long SnapshotEntries { get; init; } = 50_000;
 
-    /// <summary>Applied bytes since the last snapshot that make a new one due.</summary>
+    /// <summary>The number of applied bytes after which a new snapshot is due.</summary>
     public long SnapshotBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// Of a group's configuration: past it its leader takes no more puts. A snapshot has to fit into memory as one piece, and links
-    /// between silos carry at most 1 GiB; the rest is for what is under way, and for sessions and holdings.
+    /// The maximum size of a group's configuration, above which the leader rejects puts that grow it.
     /// </summary>
+    /// <remarks>
+    /// A snapshot must fit in one buffer, and links between silos carry at most 1 GiB. The remainder is left for
+    /// in-flight commands, sessions and grants.
+    /// </remarks>
     public long ConfigurationBytesMax { get; init; } = ConfigurationLimit;
 
-    /// <summary>What every silo has for <see cref="ConfigurationBytesMax"/>.</summary>
+    /// <summary>The value of <see cref="ConfigurationBytesMax"/> on every silo.</summary>
     public const long ConfigurationLimit = 768L * 1024 * 1024;
 
     /// <summary>
-    /// Of all that a group has, sessions, locks and leases with their names included: past it its leader takes nothing that adds to it,
-    /// for the same reasons. What gives back, ends or deletes goes on.
+    /// The maximum size of a group's whole state, including sessions, locks, leases and their names. Above it, the
+    /// leader rejects commands that grow the state, for the same reasons as with <see cref="ConfigurationBytesMax"/>.
+    /// Commands that release or delete something are still accepted.
     /// </summary>
     public long StateBytesMax { get; init; } = 896L * 1024 * 1024;
 
-    /// <summary>Entries kept below the snapshot for slow followers (rule 8).</summary>
+    /// <summary>The number of entries retained before the snapshot for slow followers (rule 8).</summary>
     public long TailEntries { get; init; } = 10_000;
 
-    /// <summary>They are fewer where they are large: all of them are in memory, and read at each start.</summary>
+    /// <summary>
+    /// The maximum size of the retained entries. They are all held in memory and are read at every start.
+    /// </summary>
     public long TailBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>As <see cref="TailEntries"/>, while a follower is getting a snapshot or catching up after one.</summary>
+    /// <summary>
+    /// Replaces <see cref="TailEntries"/> while a follower is receiving a snapshot or catching up after one.
+    /// </summary>
     public long LongTailEntries { get; init; } = 1_000_000;
 
-    /// <summary>As <see cref="TailBytes"/>, while a follower is getting a snapshot or catching up after one.</summary>
+    /// <summary>
+    /// Replaces <see cref="TailBytes"/> while a follower is receiving a snapshot or catching up after one.
+    /// </summary>
     public long LongTailBytes { get; init; } = 1024L * 1024 * 1024;
 
-    /// <summary>Compacted rows that one write removes at most, so that no write is slowed by a long removal.</summary>
+    /// <summary>
+    /// The maximum number of compacted rows that one write deletes, so that a long deletion does not delay a write.
+    /// </summary>
     public long CompactRowsPerWrite { get; init; } = 2_000;
 
-    /// <summary>Bytes of compacted rows that one write removes at most; a row that is larger goes alone.</summary>
+    /// <summary>The maximum size of the compacted rows that one write deletes. A larger row is deleted alone.</summary>
     public long CompactBytesPerWrite { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>A commit index that nothing else makes durable is written after this long.</summary>
+    /// <summary>The delay after which the commit index is persisted if no other write has included it.</summary>
     public long LazyCommitUs { get; init; } = 1_000_000;
 
-    /// <summary>A leader whose storage has answered nothing for so many election time-outs hands leadership over, and after
-    /// twice that sends no heartbeats. Not below two: its epoch is read once in half a time-out, and until two have passed it
-    /// still serves reads. 0: never, where all peers share one database and there is nobody to hand over to.</summary>
+    /// <summary>
+    /// The number of election timeouts without a storage response after which a leader transfers leadership. After
+    /// twice that time, it stops sending heartbeats.
+    /// </summary>
+    /// <remarks>
+    /// Use at least 2, because the leader reads its epoch every half timeout and serves reads until two timeouts have
+    /// passed. A value of 0 disables this, for groups whose peers share one database and gain nothing from a transfer.
+    /// </remarks>
     public int StorageBudgetElections { get; init; } = 2;
 
-    /// <summary>How old the write_seq in the file beside the silo may be: storage that went back by less than this, on its own
-    /// timeline, is seen by other peers alone.</summary>
+    /// <summary>
+    /// The maximum age of the write_seq in the durability marker. Only other peers can detect a shorter rollback on the
+    /// same database timeline.
+    /// </summary>
     public long WitnessIntervalUs { get; init; } = 1_000_000;
 
-    /// <summary>A snapshot that a follower has not confirmed by then is taken for lost, and sent again.</summary>
+    /// <summary>
+    /// The time after which a snapshot that a follower has not acknowledged is considered lost and is sent again.
+    /// </summary>
     public long SnapshotTimeoutUs { get; init; } = 30_000_000;
 
-    /// <summary>The highest feature level that this program applies (rule 25); lower only where an older one is played.</summary>
+    /// <summary>
+    /// The highest feature level that this version can apply (rule 25). A lower value is used only to emulate an older
+    /// version.
+    /// </summary>
     public int SupportedLevel { get; init; } = FeatureLevels.Known;
 
-    /// <summary>Applied entries after which the leader has the replicas compare their states again (rule 9).</summary>
+    /// <summary>
+    /// The number of applied entries after which the leader starts the next state comparison (rule 9).
+    /// </summary>
     public long CheckEntries { get; init; } = 10_000;
 
-    /// <summary>The least time between two comparisons.</summary>
+    /// <summary>The minimum time between two state comparisons.</summary>
     public long CheckIntervalUs { get; init; } = 1_000_000;
 
-    /// <summary>After so many election time-outs in which nothing was asked of a leader, and with nothing pending, its group
-    /// rests (rule 24). 0: never, as in a host that brings no news of a leader's death: nobody would wake the others.</summary>
+    /// <summary>
+    /// The number of election timeouts without requests or pending work after which a group quiesces (rule 24). A value
+    /// of 0 disables quiescing. A host that does not report leader failures must use 0, because nothing would wake the
+    /// followers.
+    /// </summary>
     public int QuiesceElections { get; init; }
 
     public long ElectionTimeoutUs => TickUs * ElectionTicks;

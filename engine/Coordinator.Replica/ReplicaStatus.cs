@@ -7,28 +7,42 @@ public enum ServiceState
 {
     Running,
 
-    /// <summary>Just activated: until it has compared its storage with what others have seen of it, it says nothing.</summary>
+    /// <summary>
+    /// The replica was just activated, and does not participate until it has verified its storage with the other peers.
+    /// </summary>
     Comparing,
 
-    /// <summary>The outcome of a write is in doubt or the database is away: until it has activated again it says nothing.</summary>
+    /// <summary>
+    /// A write has an unknown outcome or the database is unavailable. The replica does not participate until it is
+    /// reactivated.
+    /// </summary>
     Suspended,
 
-    /// <summary>Its storage lost its row, went back in time or is damaged: it must not take part.</summary>
+    /// <summary>
+    /// The replica must not participate, because its storage lost the peer's row, was rolled back or is damaged.
+    /// </summary>
     Quarantined,
 
-    /// <summary>Another activation took over, or an invariant broke.</summary>
+    /// <summary>Another activation took over, or an invariant was violated.</summary>
     Stopped,
 }
 
-/// <summary>What a replica knows of itself and the group, at the end of a turn.</summary>
-/// <param name="IsReady">It leads, a quorum answers, and it has committed in its term: it would serve now.</param>
-/// <param name="StoredCommitIndex">What a restart would know to be committed.</param>
-/// <param name="Membership">As far as applied here.</param>
-/// <param name="MembershipIndex">Of the last entry applied here that changed it; 0: it is that of a snapshot.</param>
-/// <param name="FeatureLevel">The group's (rule 25).</param>
-/// <param name="StateDisputed">It leads, and a majority has reported hashes of the state of which no one is a majority's
-/// (rule 9): nobody can tell which is right.</param>
-/// <param name="Detail">Why, when the state is not running.</param>
+/// <summary>A replica's view of itself and its group at the end of a turn.</summary>
+/// <param name="IsReady">
+/// Whether the replica can serve requests, because it is the leader, has a responsive quorum and has committed an entry
+/// in its term.
+/// </param>
+/// <param name="StoredCommitIndex">The commit index that would be known after a restart.</param>
+/// <param name="Membership">The membership as of the applied index.</param>
+/// <param name="MembershipIndex">
+/// The index of the last applied membership change, or 0 if the membership came from a snapshot.
+/// </param>
+/// <param name="FeatureLevel">The group's feature level (rule 25).</param>
+/// <param name="StateDisputed">
+/// Whether the replica is the leader, a majority has reported state hashes, and no single hash has a majority (rule 9).
+/// The correct state is then unknown.
+/// </param>
+/// <param name="Detail">The reason why the replica is not running.</param>
 public sealed record ReplicaStatus(
     PeerId Peer,
     ServiceState Service,
@@ -50,36 +64,44 @@ public sealed record ReplicaStatus(
     bool StateDisputed,
     string? Detail)
 {
-    /// <summary>It is quarantined, since its storage went back in time.</summary>
+    /// <summary>Whether the replica is quarantined because its storage was rolled back.</summary>
     public bool IsOutdated { get; init; }
 
-    /// <summary>Requests that have been granted and are held: locks, permits, elections and leases.</summary>
+    /// <summary>The number of current grants of locks, semaphores, elections and leases.</summary>
     public int Holdings { get; init; }
 
-    /// <summary>Requests that wait for somebody to let go.</summary>
+    /// <summary>The number of requests that are waiting for a resource.</summary>
     public int Waiters { get; init; }
 
-    /// <summary>Scheduled jobs, late or not.</summary>
+    /// <summary>The total number of scheduled jobs.</summary>
     public int Jobs { get; init; }
 
-    /// <summary>It leads: since the group was restored, it grants nothing until then, in Unix time; 0: it grants.</summary>
+    /// <summary>
+    /// On a leader, the Unix time at which the grace period after a restore ends, or 0 if there is no grace period.
+    /// </summary>
     public long HeldBackUntilMs { get; init; }
 
-    /// <summary>Keys of the configuration.</summary>
+    /// <summary>The number of configuration keys.</summary>
     public int Keys { get; init; }
 
-    /// <summary>About what the configuration takes of a snapshot, without its history.</summary>
+    /// <summary>The approximate size of the configuration in a snapshot, excluding its history.</summary>
     public long ConfigurationBytes { get; init; }
 
-    /// <summary>Watches that wait here for something to happen, or for a read round.</summary>
+    /// <summary>The number of watches at this replica that are waiting for a change or a read round.</summary>
     public int Watches { get; init; }
 
-    /// <summary>It leads: the highest feature level that all members' programs support; 0: one of them has not been heard.</summary>
+    /// <summary>
+    /// On a leader, the highest feature level that all members support, or 0 if a member has not reported its level.
+    /// </summary>
     public int PossibleLevel { get; init; }
 
-    /// <summary>It lacks so much of what its leader has committed that a read here would wait for long.</summary>
+    /// <summary>
+    /// Whether the replica is so far behind the leader's commit index that a local read would wait a long time.
+    /// </summary>
     public bool IsCatchingUp { get; init; }
 
-    /// <summary>The whole group rests, as far as known here: nothing happens until something comes (rule 24).</summary>
+    /// <summary>
+    /// Whether the group is quiesced as far as this replica knows. It stays inactive until the next input (rule 24).
+    /// </summary>
     public bool IsQuiesced { get; init; }
 }

@@ -2,25 +2,32 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>What an operator should know of a leader that still leads. No decision hangs on it.</summary>
+/// <summary>
+/// A condition on a leader that an operator should know about. Warnings are informational and affect no decision.
+/// </summary>
 public abstract record ReplicaWarning
 {
     private ReplicaWarning()
     {
     }
 
-    /// <summary>A follower has said nothing for this long.</summary>
+    /// <summary>A follower has not responded for the given time.</summary>
     public sealed record FollowerSilent(PeerId Peer, long SilentUs) : ReplicaWarning;
 
-    /// <summary>A follower that was reported as silent has been heard again.</summary>
+    /// <summary>A follower that was reported as unresponsive has responded again.</summary>
     public sealed record FollowerHeardAgain(PeerId Peer) : ReplicaWarning;
 
-    /// <summary>Its storage has answered nothing for this long; it hands leadership over.</summary>
+    /// <summary>
+    /// The leader's storage has not responded for the given time, so the leader is transferring leadership.
+    /// </summary>
     public sealed record StorageStalled(long StalledUs) : ReplicaWarning;
 
-    /// <summary>So much time passed between two ticks that followers may soon elect another.</summary>
+    /// <summary>The interval between two ticks was so long that the followers may soon elect another leader.</summary>
     public sealed record HeartbeatLate(long IntervalUs, long ElectionTimeoutUs) : ReplicaWarning;
 
-    /// <summary>A job was waiting for a time so far ahead of this silo's clock: that one is wrong, or an earlier leader's was.</summary>
+    /// <summary>
+    /// A job was waiting for a time far ahead of this silo's clock. Either this clock or a previous leader's clock is
+    /// wrong.
+    /// </summary>
     public sealed record JobAhead(string Job, long AheadMs) : ReplicaWarning;
 }

@@ -3,7 +3,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>A snapshot that the shell must write to storage.</summary>
+/// <summary>A snapshot that the host must write to storage.</summary>
 /// <param name="Id">Identifies the chunks, together with the epoch.</param>
 public sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source)
 {

@@ -6,24 +6,24 @@ using Microsoft.CodeAnalysis.Operations;
 namespace Coordinator.Client.Analyzers;
 
 /// <summary>
-/// Warns where code lets go of a handle without disposing it. What it holds is then held until the handle happens to be collected. Says
-/// nothing of a handle that is passed on: somebody else may dispose it.
+/// Reports a handle that is discarded without being disposed, whose grant would stay held until garbage collection. A
+/// handle that is passed to other code is not reported, because that code might dispose it.
 /// </summary>
 [DiagnosticAnalyzer(LanguageNames.CSharp)]
 public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
 {
     private static readonly DiagnosticDescriptor Dropped = new(
         "COORD001",
-        "A handle is dropped",
-        "Nobody disposes of what {0} returns, so it stays held until it is collected: keep it in an 'await using' variable",
+        "Dispose Coordinator handles",
+        "The handle that {0} returns is never disposed, so it stays held until it is garbage-collected. Assign it to an 'await using' variable.",
         "Reliability",
         DiagnosticSeverity.Warning,
         isEnabledByDefault: true);
 
     private static readonly DiagnosticDescriptor LeftToWait = new(
         "COORD002",
-        "A wait goes on without its caller",
-        "{0} goes on when WaitAsync has given up, and nobody receives what it is granted then: tell {0} how long to wait, or give it the token",
+        "Do not use WaitAsync to time out an acquire",
+        "{0} continues after WaitAsync times out, and no caller receives a later grant. Pass the timeout or the cancellation token to {0} instead.",
         "Reliability",
         DiagnosticSeverity.Warning,
         isEnabledByDefault: true);
@@ -79,11 +79,16 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
         return false;
     }
 
-    /// <summary>A lease that the client doesn't renew is made for others, who know its name and its id.</summary>
+    /// <summary>
+    /// Returns whether the call acquires a lease without automatic renewal, which other processes can manage by its
+    /// name and ID.
+    /// </summary>
     private static bool IsLeftToOthers(IInvocationOperation acquire) => acquire.Arguments.Any(
         argument => argument is { Parameter.Name: "renews", Value.ConstantValue: { HasValue: true, Value: false } });
 
-    /// <summary>The same value a step further out: awaited, or waited for in another way.</summary>
+    /// <summary>
+    /// Returns the enclosing operation that yields the same value, such as an await, a conversion or a blocking wait.
+    /// </summary>
     private static IOperation? NextOf(IOperation value) => value.Parent switch
     {
         IAwaitOperation or IConversionOperation or IParenthesizedOperation => value.Parent,
@@ -111,7 +116,9 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
         return false;
     }
 
-    /// <summary>Whoever ends it, returns it, or gives it to somebody does more.</summary>
+    /// <summary>
+    /// Returns whether the variable is only read, and is never released, returned or passed to other code.
+    /// </summary>
     private static bool IsOnlyLookedAt(IVariableDeclaratorOperation declarator)
     {
         IOperation root = declarator;

@@ -4,13 +4,15 @@ using Orleans.Hosting;
 
 namespace Coordinator.Client.Orleans;
 
-/// <summary>Adds Coordinator to an Orleans client.</summary>
+/// <summary>Provides extension methods that add Coordinator to an Orleans client.</summary>
 public static class CoordinatorClientBuilderExtensions
 {
     /// <summary>
-    /// Makes <see cref="CoordinatorClient"/> a service: the one of <see cref="CoordinatorGrainExtensions.GetCoordinator"/>,
-    /// whose session ends when the Orleans client stops.
+    /// Registers the <see cref="CoordinatorClient"/> from <see cref="CoordinatorGrainExtensions.GetCoordinator"/> as a
+    /// singleton service. Its session ends when the Orleans client stops.
     /// </summary>
+    /// <param name="builder">The Orleans client builder.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IClientBuilder UseCoordinator(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -20,11 +22,11 @@ public static class CoordinatorClientBuilderExtensions
     }
 }
 
-/// <summary>Ends the sessions while the silos are still reached.</summary>
+/// <summary>Ends the Coordinator sessions while the silos are still reachable.</summary>
 internal sealed class CoordinatorClientEnd(IServiceProvider services) : ILifecycleParticipant<IClusterClientLifecycle>
 {
-    // Some of the application ask the one for grains, some the other, and each has a client of Coordinator. Resolved when it stops:
-    // the Orleans client itself is made of those who take part in its life.
+    // Application code can use either grain factory, and each has its own Coordinator client. They are resolved only at
+    // shutdown, because the Orleans client itself depends on its lifecycle participants.
     private IEnumerable<IGrainFactory> Factories =>
         [services.GetRequiredService<IClusterClient>(), services.GetRequiredService<IGrainFactory>()];
 

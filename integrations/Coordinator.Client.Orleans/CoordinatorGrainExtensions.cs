@@ -5,7 +5,10 @@ using Orleans;
 
 namespace Coordinator.Client.Orleans;
 
-/// <summary>The client of a Coordinator that runs in the same Orleans cluster: for grains, and for Orleans clients.</summary>
+/// <summary>
+/// Provides extension methods that give grains and Orleans clients access to a Coordinator that runs in the same
+/// Orleans cluster.
+/// </summary>
 public static class CoordinatorGrainExtensions
 {
     private static readonly ConditionalWeakTable<IGrainFactory, CoordinatorClient> Clients = [];
@@ -13,17 +16,25 @@ public static class CoordinatorGrainExtensions
     private static readonly ConditionalWeakTable<IGrainFactory, OpenCalls> Calls = [];
 
     /// <summary>
-    /// Locks, leases, elections and configuration over grain calls. One client, with one session, for each grain factory,
-    /// and so for each process: made at the first call, shared by all, and not to be disposed of by those who use it. Its
-    /// session ends with the silo, or with the Orleans client, that has <c>UseCoordinator</c>.
+    /// Gets the shared Coordinator client of a grain factory, which communicates through grain calls.
     /// </summary>
+    /// <remarks>
+    /// The client is created on first use and shared by all users of the grain factory, so do not dispose it. Its
+    /// session ends when the silo or Orleans client that called <c>UseCoordinator</c> stops.
+    /// </remarks>
+    /// <param name="grains">The grain factory.</param>
+    /// <returns>The shared client.</returns>
     public static CoordinatorClient GetCoordinator(this IGrainFactory grains)
     {
         ArgumentNullException.ThrowIfNull(grains);
         return Clients.GetValue(grains, made => made.CreateCoordinator(new CoordinatorClientOptions()));
     }
 
-    /// <summary>A client of its own, with options of its own; endpoints and WebSocket don't count.</summary>
+    /// <summary>Creates a separate Coordinator client that communicates through grain calls.</summary>
+    /// <param name="grains">The grain factory.</param>
+    /// <param name="options">The client options. The endpoints and WebSocket settings are ignored.</param>
+    /// <returns>The new client, which the caller must dispose.</returns>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
     public static CoordinatorClient CreateCoordinator(this IGrainFactory grains, CoordinatorClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(grains);
@@ -34,38 +45,47 @@ public static class CoordinatorGrainExtensions
         return new CoordinatorClient(own);
     }
 
-    /// <summary>Until the connections of its clients have ended, and their last calls are answered; for a few seconds at most.</summary>
-    /// <param name="isAlone">False: a connection may be another silo's, and not end. So the wait is short.</param>
+    /// <summary>
+    /// Waits up to a few seconds until the factory's connections have closed and their last calls have completed.
+    /// </summary>
+    /// <param name="isAlone">
+    /// Whether this is the only silo. Otherwise a connection might belong to another silo and never close, so the wait
+    /// is shorter.
+    /// </param>
     internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
         Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.Patience : OpenCalls.Patience / 10);
 
-    /// <param name="reaches">Whether grains can still be called: not from the last silo when it stops.</param>
+    /// <summary>Registers a check for whether grain calls are possible.</summary>
+    /// <param name="reaches">
+    /// Returns <see langword="false"/> if grains cannot be called, as when the last silo is stopping.
+    /// </param>
     internal static void SetReach(this IGrainFactory grains, Func<bool> reaches) => Reaches.AddOrUpdate(grains, reaches);
 
     internal static bool ReachesOthers(this IGrainFactory grains) =>
         !Reaches.TryGetValue(grains, out Func<bool>? reaches) || reaches();
 
     /// <summary>
-    /// Ends the client of <see cref="GetCoordinator"/>, if there is one, so that nobody has to wait until its session has
-    /// expired. To be called while grains are still reached; who asks for the client after that gets the one that has ended.
+    /// Disposes the client from <see cref="GetCoordinator"/>, if one exists, so that other clients do not have to wait
+    /// for its session to expire. Call this method while grains are still reachable. Later calls to
+    /// <see cref="GetCoordinator"/> return the disposed client.
     /// </summary>
     internal static async Task EndCoordinatorAsync(this IGrainFactory grains)
     {
         if (!Clients.TryGetValue(grains, out CoordinatorClient? client))
             return;
         Task ending = client.DisposeAsync().AsTask();
-        // Where nobody is reached it gives up by itself, and there is nothing to wait for.
+        // If no silo is reachable, the disposal times out in the background and there is nothing to wait for.
         if (grains.ReachesOthers())
             await ending.ConfigureAwait(false);
     }
 
     private static Task<WebSocket> OpenSocketAsync(IGrainFactory grains)
     {
-        // Counted first: a silo that begins to stop now waits for it.
+        // Count the connection before the check, so that a silo that starts stopping now waits for it.
         GrainSocket socket = new(grains, Calls.GetOrCreateValue(grains));
         if (grains.ReachesOthers())
             return Task.FromResult<WebSocket>(socket);
         socket.Dispose();
-        return Task.FromException<WebSocket>(new WebSocketException("The silo stops, and has no other to connect to."));
+        return Task.FromException<WebSocket>(new WebSocketException("The silo is stopping, and no other silo is available to connect to."));
     }
 }

@@ -1,4 +1,8 @@
 namespace Coordinator.Client.Orleans;
 
-/// <summary>An activation of a <see cref="FencedGrain"/> is no longer the only one; a call made again finds the next.</summary>
+/// <summary>
+/// The exception that is thrown when an activation of a <see cref="FencedGrain"/> has lost its lock or has been
+/// superseded. A retried call reaches the next activation.
+/// </summary>
+/// <param name="message">The message that describes the error.</param>
 public sealed class FenceLostException(string message) : Exception(message);

@@ -4,50 +4,69 @@ using Orleans.Placement;
 
 namespace Coordinator.Client.Orleans;
 
-/// <summary>
-/// A grain that is certain to be the only one that writes: it takes a lock before its state is read, holds it for as long as
-/// it is active, ends its activation when the lock is lost, and stamps what it stores with the lock's fencing token. Orleans
-/// alone promises a single activation only while no silo is in doubt. Invariant: an activation that has lost its lock, and
-/// doesn't know it yet, overwrites nothing that a later one has stored.
-/// </summary>
+/// <summary>A base class for grains that are guaranteed to have only one activation that writes.</summary>
 /// <remarks>
-/// Awaits go on in the grain's turn, as those of all grains have to. A grain with one state that would derive from
-/// <see cref="Grain{TGrainState}"/> derives from <see cref="FencedGrain{T}"/>.
+/// <para>Orleans guarantees a single activation only while cluster membership is stable. This grain acquires a lock
+/// before its state is read, holds the lock while it is active, and deactivates when the lock is lost. It stores the
+/// lock's fencing token with its state, so an activation that has not yet noticed the loss cannot overwrite the state
+/// of a later activation.</para>
+/// <para>As in any grain, awaits must continue on the grain's scheduler. For a grain with a single state, derive from
+/// <see cref="FencedGrain{T}"/> instead of <see cref="Grain{TGrainState}"/>.</para>
 /// </remarks>
 [Immovable]
 public abstract class FencedGrain : Grain
 {
     private readonly GrainFence _fence;
 
+    /// <summary>Initializes a new instance of the <see cref="FencedGrain"/> class.</summary>
     protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FencePatience);
 
-    /// <summary>Grows with each activation; to be passed along with whatever else the grain writes to.</summary>
+    /// <summary>
+    /// Gets the fencing token, which increases with each activation. Pass it to any other resource that the grain
+    /// writes to.
+    /// </summary>
     protected long FencingToken => _fence.Token;
 
-    /// <summary>Cancelled when the lock can no longer be counted on; the activation ends then.</summary>
+    /// <summary>Gets a token that is canceled when the grain's lock is lost. The grain then deactivates.</summary>
     protected CancellationToken FenceLost => _fence.Lost;
 
-    /// <summary>
-    /// The lock's name; by default the grain's id, below "grain/". Asked for before any state is read. After a change of it
-    /// <see cref="FencingToken"/> may be lower than before, if the cluster has several groups.
-    /// </summary>
+    /// <summary>Gets the name of the grain's lock. The default is <c>grain/</c> followed by the grain ID.</summary>
+    /// <remarks>
+    /// The name is read before any state is loaded. If you change the name in a cluster with several groups,
+    /// <see cref="FencingToken"/> can become lower than before.
+    /// </remarks>
     protected virtual string FenceName => $"grain/{this.GetGrainId()}";
 
     /// <summary>
-    /// How long an activation waits for the one before to let go, or for its session to expire; an activation that gets no
-    /// lock in that time fails, and so do the calls that wait for it. Orleans gives an activation 30 s.
+    /// Gets the maximum time that an activation waits for the previous activation to release the lock or for its
+    /// session to expire. The default is 20 seconds.
     /// </summary>
+    /// <remarks>
+    /// If the wait times out, the activation and the calls that are waiting for it fail. Orleans allows 30 seconds for
+    /// an activation.
+    /// </remarks>
     protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
 
-    /// <summary>Stores <paramref name="value"/>, stamped. If it fails, the activation ends.</summary>
-    /// <exception cref="FenceLostException">The lock is lost, or a later activation has written; nothing was stored.</exception>
-    /// <exception cref="global::Orleans.Storage.InconsistentStateException">Another has written since this activation has read.</exception>
+    /// <summary>
+    /// Stores a value together with the activation's fencing token. If the write fails, the grain deactivates.
+    /// </summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
+    /// <param name="state">The persistent state to write to.</param>
+    /// <param name="value">The value to store.</param>
+    /// <returns>A task that completes when the value has been stored.</returns>
+    /// <exception cref="FenceLostException">
+    /// The lock is lost, or a later activation has written the state. Nothing was stored.
+    /// </exception>
+    /// <exception cref="global::Orleans.Storage.InconsistentStateException">
+    /// Another activation has written the state since this activation read it.
+    /// </exception>
     protected Task WriteAsync<T>(IStorage<FencedState<T>> state, T value)
     {
         ArgumentNullException.ThrowIfNull(state);
         return _fence.WriteAsync(state.State, value, state.WriteStateAsync);
     }
 
+    /// <summary>Throws an exception if the grain's lock is lost.</summary>
     /// <exception cref="FenceLostException">The lock is lost.</exception>
     protected void ThrowIfLost() => _fence.ThrowIfLost();
 }

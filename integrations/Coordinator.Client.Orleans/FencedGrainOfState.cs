@@ -4,14 +4,19 @@ using Orleans.Placement;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// A <see cref="FencedGrain"/> with one state, in place of a <see cref="Grain{TGrainState}"/>: what it stores is
-/// <see cref="Grain{TGrainState}.State"/>, in the storage that Orleans' attributes name.
+/// A base class for fenced grains with a single state. Use it instead of <see cref="Grain{TGrainState}"/>.
 /// </summary>
+/// <remarks>
+/// The grain provides the guarantees of <see cref="FencedGrain"/>. It stores <see cref="Grain{TGrainState}.State"/> in
+/// the storage provider that the Orleans attributes specify.
+/// </remarks>
+/// <typeparam name="T">The type of the stored value.</typeparam>
 [Immovable]
 public abstract class FencedGrain<T> : Grain<FencedState<T>>
 {
     private readonly GrainFence _fence;
 
+    /// <summary>Initializes a new instance of the <see cref="FencedGrain{T}"/> class.</summary>
     protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FencePatience);
 
     /// <inheritdoc cref="FencedGrain.FencingToken"/>
@@ -26,7 +31,17 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>
     /// <inheritdoc cref="FencedGrain.FencePatience"/>
     protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
 
-    /// <inheritdoc cref="FencedGrain.WriteAsync"/>
+    /// <summary>
+    /// Stores a value together with the activation's fencing token. If the write fails, the grain deactivates.
+    /// </summary>
+    /// <param name="value">The value to store.</param>
+    /// <returns>A task that completes when the value has been stored.</returns>
+    /// <exception cref="FenceLostException">
+    /// The lock is lost, or a later activation has written the state. Nothing was stored.
+    /// </exception>
+    /// <exception cref="global::Orleans.Storage.InconsistentStateException">
+    /// Another activation has written the state since this activation read it.
+    /// </exception>
     protected Task WriteAsync(T value) => _fence.WriteAsync(State, value, WriteStateAsync);
 
     /// <inheritdoc cref="FencedGrain.ThrowIfLost"/>

@@ -3,16 +3,22 @@ using Orleans;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// What a <see cref="FencedGrain"/> stores: its value, stamped with the fencing token of the activation that wrote it.
-/// Tokens in a storage only grow, as long as the grain's lock keeps its name and its cluster.
+/// The persisted state of a <see cref="FencedGrain"/>, which consists of a value and the fencing token of the
+/// activation that wrote it.
 /// </summary>
+/// <remarks>
+/// The stored token only increases, as long as the name and the cluster of the grain's lock do not change.
+/// </remarks>
+/// <typeparam name="T">The type of the value.</typeparam>
 [GenerateSerializer]
 [Alias("Coordinator.FencedState`1")]
 public sealed class FencedState<T>
 {
+    /// <summary>Gets or sets the fencing token of the activation that last wrote the state.</summary>
     [Id(0)]
     public long Token { get; set; }
 
+    /// <summary>Gets or sets the stored value.</summary>
     [Id(1)]
     public T? Value { get; set; }
 }

@@ -4,8 +4,9 @@ using Orleans.Serialization;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// Has Orleans' storages name the state of fenced grains as the first releases did, which had its type in the assembly Coordinator.Client:
-/// so an application can go back to them. <see cref="MovedTypes"/> reads it.
+/// Makes Orleans storage providers write the state of fenced grains with the assembly name Coordinator.Client, which
+/// early versions used, so that an application can downgrade to those versions. <see cref="MovedTypes"/> reads that
+/// name.
 /// </summary>
 internal sealed class FormerTypeNames(ISerializationBinder names) : ISerializationBinder
 {

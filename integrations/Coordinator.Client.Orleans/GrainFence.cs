@@ -6,9 +6,9 @@ using Orleans.Runtime;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// The lock of one activation of a fenced grain. Invariant: it is held before any of the grain's state is read, and until
-/// the grain has been told that its activation ends. Orleans reads state before <see cref="Grain.OnActivateAsync"/>: who
-/// took the lock there would answer from what stood in the storage before the last holder's writes.
+/// The lock of one activation of a fenced grain. Invariant: the lock is held from before any state is read until the
+/// grain has been notified of its deactivation. Acquiring it in <see cref="Grain.OnActivateAsync"/> would be too late,
+/// because Orleans reads the state first and the grain could miss the previous holder's last writes.
 /// </summary>
 internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipant
 {
@@ -23,11 +23,14 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     private CancellationTokenRegistration _lost;
     private bool _hasMigrated;
 
-    /// <summary>In the grain's constructor; what the functions tell is asked for when the activation begins.</summary>
+    /// <summary>
+    /// Subscribes to the grain's lifecycle. It is called from the grain's constructor, and the delegates are evaluated
+    /// only when activation starts.
+    /// </summary>
     public GrainFence(Grain grain, Func<IGrainFactory> grains, Func<string> name, Func<TimeSpan> patience)
     {
         (_grain, _grains, _name, _patience) = (grain, grains, name, patience);
-        // There is none where a test makes the grain itself.
+        // A grain that a test constructs directly has no lifecycle.
         if (grain.GrainContext?.ObservableLifecycle is not { } lifecycle)
             return;
         lifecycle.Subscribe(nameof(GrainFence), GrainLifecycleStage.First, this);
@@ -39,9 +42,10 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
 
     public CancellationToken Lost => Lock.LostToken;
 
-    private LockHandle Lock => _lock ?? throw new InvalidOperationException("The grain is not active yet, or no longer.");
+    private LockHandle Lock => _lock ?? throw new InvalidOperationException("The grain has not been activated yet or has been deactivated.");
 
-    /// <exception cref="LockNotAcquiredException">Another activation has the lock still.</exception>
+    /// <summary>Acquires the grain's lock.</summary>
+    /// <exception cref="LockNotAcquiredException">Another activation still holds the lock.</exception>
     public async Task OnStart(CancellationToken cancellationToken = default)
     {
         IGrainContext context = _grain.GrainContext;
@@ -49,16 +53,17 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
         _lock = await _grains().GetCoordinator().Locks.AcquireAsync(
             name, new AcquireOptions { Wait = _patience(), Label = context.Address.ToString() }, cancellationToken)
             .ConfigureAwait(true);
-        _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} is lost."), null);
+        _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
     }
 
-    /// <summary>Also of an activation that has failed after it had its lock.</summary>
+    /// <summary>Releases the lock, including after an activation that failed once it had acquired the lock.</summary>
     public async Task OnStop(CancellationToken cancellationToken = default)
     {
         await _lost.DisposeAsync().ConfigureAwait(true);
         if (_lock is { } held)
         {
-            // Where nobody confirms it, as in the last silo that stops, the session's end releases it.
+            // If no silo can confirm the release, as when the last silo stops, the end of the session releases the
+            // lock.
             TimeSpan patience = _grains().ReachesOthers() ? ReleasePatience : TimeSpan.Zero;
             await held.ReleaseAsync(cancellationToken).WaitAsync(patience, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
@@ -67,25 +72,28 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
 
     public void OnDehydrate(IDehydrationContext dehydrationContext)
     {
-        // Its state comes along by itself; the lock doesn't.
+        // Orleans migrates the state automatically. The lock is not migrated.
     }
 
     public void OnRehydrate(IRehydrationContext rehydrationContext) => _hasMigrated = true;
 
-    /// <param name="write">Writes <paramref name="state"/> to the storage.</param>
+    /// <summary>Stores a value with the current fencing token.</summary>
+    /// <param name="write">Writes <paramref name="state"/> to storage.</param>
     public async Task WriteAsync<T>(FencedState<T> state, T value, Func<Task> write)
     {
         ThrowIfLost();
-        // The storage refuses a write over what was not read: so what was read decides, and nobody comes in between. A higher token
-        // may be another group's, of the name that the lock had before, or another cluster's: then the lock itself tells.
+        // The storage rejects a write if the state changed since it was read, so comparing with the token that was read
+        // is safe. A higher token can come from another group (under a former lock name) or another cluster, so in that
+        // case query the lock itself.
         if (state.Token > Token)
             _isHeldInLog = Lock.IsHeldInLogAsync(CancellationToken.None);
-        // Before anything is awaited: other calls of a reentrant grain come in between, and go on from what the state is by then.
+        // Update the state before the first await, because interleaved calls of a reentrant grain continue from the
+        // current state.
         state.Token = Token;
         state.Value = value;
         if (await _isHeldInLog.ConfigureAwait(true) != true)
         {
-            string why = $"{_name()}: a higher token has written than this activation's, {Token}.";
+            string why = $"The state of {_name()} was written with a higher fencing token than this activation's token {Token}.";
             End(why);
             throw new FenceLostException(why);
         }
@@ -95,8 +103,8 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
         }
         catch
         {
-            // Nobody can tell what is stored now: the next activation reads it.
-            End($"{_name()} could not be written.");
+            // The stored state is now unknown, so deactivate and let the next activation read it.
+            End($"The state of {_name()} could not be written.");
             throw;
         }
     }
@@ -104,15 +112,15 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     public void ThrowIfLost()
     {
         if (Lost.IsCancellationRequested)
-            throw new FenceLostException($"The lock {_name()} is lost; the activation with token {Token} ends.");
+            throw new FenceLostException($"The lock {_name()} was lost, so the activation with token {Token} is being deactivated.");
     }
 
     private void End(string why) =>
         _grain.GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why));
 
     /// <summary>
-    /// State that came along from another silo was read under the lock of the activation there, which has let it go: another
-    /// may have had it in between.
+    /// Reloads the state after a migration. The migrated state was read under the previous activation's lock, and
+    /// another activation might have written since that lock was released.
     /// </summary>
     private async Task ReadAgainAsync(CancellationToken cancellationToken)
     {

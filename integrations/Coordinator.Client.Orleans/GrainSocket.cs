@@ -6,8 +6,8 @@ using Orleans;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// The client's end of a connection that goes over grain calls; for the client it is a WebSocket. Invariant: a call that
-/// failed ends it, since nobody can tell whether its message has arrived.
+/// The client side of a connection over grain calls, exposed as a WebSocket. Invariant: a failed call ends the
+/// connection, because it is unknown whether its message arrived.
 /// </summary>
 internal sealed class GrainSocket : WebSocket
 {
@@ -20,7 +20,8 @@ internal sealed class GrainSocket : WebSocket
     private int _hasEnded;
     private WebSocketState _state = WebSocketState.Open;
 
-    /// <param name="calls">Counts the connection until it has ended, and each of its calls.</param>
+    /// <summary>Creates a connection to a new connection grain.</summary>
+    /// <param name="calls">Tracks the connection until it ends, and each of its calls.</param>
     public GrainSocket(IGrainFactory grains, OpenCalls calls)
     {
         _grains = grains;
@@ -29,7 +30,9 @@ internal sealed class GrainSocket : WebSocket
         calls.Begin();
     }
 
-    /// <summary>A call to a grain that has ended would make it active once more.</summary>
+    /// <summary>
+    /// Whether the connection grain might still be active. Calling a deactivated grain would activate it again.
+    /// </summary>
     private bool MayBeOpen => _state != WebSocketState.CloseReceived && _grains.ReachesOthers();
 
     public override WebSocketCloseStatus? CloseStatus =>
@@ -54,7 +57,7 @@ internal sealed class GrainSocket : WebSocket
             if (mayBeOpen)
                 _grain.CloseAsync().Ignore();
         }
-        // The Orleans client, or the silo, has been disposed of: there is nobody to tell.
+        // The Orleans client or silo has been disposed, so the grain cannot be notified.
         catch (Exception)
         {
             return;

@@ -4,26 +4,35 @@ using Orleans.Concurrency;
 namespace Coordinator.Contracts.Orleans;
 
 /// <summary>
-/// A client's connection, carried by grain calls in place of a WebSocket: the same messages of the same frames
-/// (wire.proto), in both directions. The key is the client's own, for one connection. Invariant: a message is numbered,
-/// and one that is missing ends the connection, as a broken WebSocket does.
+/// Carries one client connection over grain calls instead of a WebSocket. Applications do not call this interface
+/// directly.
 /// </summary>
+/// <remarks>
+/// The messages contain the same frames (wire.proto) in both directions. The client generates a new grain key for each
+/// connection. Messages are numbered, and a missing message ends the connection like a broken WebSocket.
+/// </remarks>
 [Alias("Coordinator.Connection")]
 public interface IConnectionGrain : IGrainWithGuidKey
 {
-    /// <summary>Hands over the next message of the client; the first opens the connection.</summary>
-    /// <param name="number">Counted from 0.</param>
+    /// <summary>Sends the client's next message. The first message opens the connection.</summary>
+    /// <param name="number">The zero-based sequence number of the message.</param>
+    /// <param name="message">The encoded frames.</param>
+    /// <returns>A task that completes when the message has been accepted.</returns>
     [Alias("Send")]
     Task SendAsync(long number, [Immutable] byte[] message);
 
     /// <summary>Waits a few seconds for the next message to the client.</summary>
-    /// <param name="number">Counted from 0.</param>
-    /// <returns>Null: there is none yet, ask again. Empty: there will be none.</returns>
+    /// <param name="number">The zero-based sequence number of the message.</param>
+    /// <returns>
+    /// The message, <see langword="null"/> if none is available yet and the client must call again, or an empty array
+    /// if the connection has ended.
+    /// </returns>
     [Alias("Receive")]
     [ResponseTimeout("00:00:30")]
     Task<byte[]?> ReceiveAsync(long number);
 
-    /// <summary>The client sends no more, and wants no more.</summary>
+    /// <summary>Closes the connection in both directions.</summary>
+    /// <returns>A task that represents the one-way call.</returns>
     [Alias("Close")]
     [OneWay]
     Task CloseAsync();

@@ -6,8 +6,8 @@ using Orleans.Serialization.TypeSystem;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// Opens grain state that was stored while its type was in the assembly Coordinator.Client: Orleans' storages write the
-/// names of types and assemblies beside the values. What it finds has to be allowed as any other type.
+/// Resolves grain state that was stored when its type was in the Coordinator.Client assembly, because Orleans storage
+/// providers store type and assembly names with the values. The resolved type is subject to the normal type filters.
 /// </summary>
 internal sealed partial class MovedTypes(IServiceProvider services) : ITypeConverter
 {
@@ -21,11 +21,11 @@ internal sealed partial class MovedTypes(IServiceProvider services) : ITypeConve
     {
         type = null!;
         string moved = StoredState().Replace(formatted, "$1,Coordinator.Client.Orleans");
-        // Asked for now: it is made of all converters, and so of this one.
+        // Resolve the TypeConverter lazily, because it depends on all converters, including this one.
         return moved != formatted && services.GetRequiredService<TypeConverter>().TryParse(moved, out type);
     }
 
-    /// <summary>With its type argument, in balanced brackets, and up to the end of the assembly's name.</summary>
+    /// <summary>Matches the type name, its type argument in balanced brackets, and the old assembly name.</summary>
     [GeneratedRegex(
         """(Coordinator\.Client\.Orleans\.FencedState`1\[(?:[^\[\]]|(?<open>\[)|(?<-open>\]))*(?(open)(?!))\]),\s*Coordinator\.Client(?=\s*(?:\]|,|$))""")]
     private static partial Regex StoredState();

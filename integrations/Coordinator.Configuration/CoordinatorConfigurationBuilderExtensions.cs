@@ -2,18 +2,27 @@ using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 
-/// <summary>Adds Coordinator to the sources of an application's configuration.</summary>
+/// <summary>Provides extension methods that add Coordinator as a source of an application's configuration.</summary>
 public static class CoordinatorConfigurationBuilderExtensions
 {
     /// <summary>
-    /// The settings below <paramref name="prefix"/>, as they are at the start and after each change: "app/Shop/Currency" is
-    /// the setting "Shop:Currency". They go before those of the sources that were added earlier.
+    /// Adds the settings under <paramref name="prefix"/> to the configuration and reloads them after each change.
     /// </summary>
-    /// <param name="prefix">Such as "app/"; a '/' at its end may be left out.</param>
-    /// <exception cref="ArgumentException">The prefix, or an option, is none.</exception>
+    /// <remarks>
+    /// With the prefix "app/", the key "app/Shop/Currency" becomes the setting "Shop:Currency". These settings override
+    /// those of sources that were added earlier.
+    /// </remarks>
+    /// <param name="builder">The configuration builder.</param>
+    /// <param name="prefix">The key prefix, such as "app/". The trailing '/' is optional.</param>
+    /// <param name="configure">
+    /// A delegate that configures the options, or <see langword="null"/> to use the defaults.
+    /// </param>
+    /// <returns>The configuration builder, for chaining.</returns>
+    /// <exception cref="ArgumentException">The prefix or an option is invalid.</exception>
     /// <exception cref="InvalidOperationException">
-    /// The settings could not be read, and are not <see cref="CoordinatorConfigurationOptions.Optional"/>. With a plain
-    /// <see cref="ConfigurationBuilder"/> its Build throws this.
+    /// The settings could not be read, and <see cref="CoordinatorConfigurationOptions.Optional"/> is
+    /// <see langword="false"/>. With a plain <see cref="ConfigurationBuilder"/>, its <c>Build</c> method throws this
+    /// exception instead.
     /// </exception>
     public static IConfigurationBuilder AddCoordinator(
         this IConfigurationBuilder builder, string prefix, Action<CoordinatorConfigurationOptions>? configure = null)

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Configuration;
 
-/// <summary>How settings are read from Coordinator.</summary>
+/// <summary>Options that control how settings are read from Coordinator.</summary>
 public sealed class CoordinatorConfigurationOptions
 {
     internal const string DefaultClientSection = "Coordinator";
@@ -11,50 +11,66 @@ public sealed class CoordinatorConfigurationOptions
     private TimeSpan? _startTimeout;
 
     /// <summary>
-    /// Where the sources before this one say how Coordinator is reached: each option of
-    /// <see cref="CoordinatorClientOptions"/> by its name, such as "Coordinator:Endpoints".
+    /// Gets or sets the name of the configuration section, in the sources added earlier, that configures the connection
+    /// to Coordinator.
     /// </summary>
+    /// <remarks>
+    /// The section can contain each option of <see cref="CoordinatorClientOptions"/> by name, such as
+    /// "Coordinator:Endpoints".
+    /// </remarks>
+    /// <value>The default is "Coordinator".</value>
     public string ClientSection { get; set; } = DefaultClientSection;
 
-    /// <summary>Applied after the section.</summary>
+    /// <summary>
+    /// Gets or sets a delegate that configures the client after <see cref="ClientSection"/> has been applied.
+    /// </summary>
+    /// <value>The default is <see langword="null"/>.</value>
     public Action<CoordinatorClientOptions>? ConfigureClient { get; set; }
 
     /// <summary>
-    /// The application starts without these settings when they can't be read in time, and gets them as soon as they can.
+    /// Gets or sets a value indicating whether the application starts without these settings if they cannot be read in
+    /// time. They are then loaded as soon as they become available.
     /// </summary>
+    /// <value>The default is <see langword="false"/>.</value>
     public bool Optional { get; set; }
 
-    /// <summary>
-    /// How long the start may wait for the settings: 0.1 s to 1 hour. By default 15 s, and 3 s where there is a
-    /// <see cref="CopyFile"/> to start from.
-    /// </summary>
+    /// <summary>Gets or sets how long startup waits for the settings.</summary>
+    /// <value>
+    /// From 0.1 seconds to 1 hour. The default is 15 seconds, or 3 seconds if a valid <see cref="CopyFile"/> exists to
+    /// start from.
+    /// </value>
     public TimeSpan StartTimeout
     {
         get => _startTimeout ?? TimeSpan.FromSeconds(15);
         set => _startTimeout = value;
     }
 
-    /// <summary>The same where a good copy is there.</summary>
+    /// <summary>The startup timeout when a valid local copy exists.</summary>
     internal TimeSpan StartTimeoutWithCopy => _startTimeout ?? TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// A file that keeps the latest settings for a start while Coordinator is away; null: none. It has their values in plain
-    /// text, and only its owner may read it. Each prefix needs a file of its own.
+    /// Gets or sets the path of a file that caches the latest settings, so that the application can start while
+    /// Coordinator is unavailable.
     /// </summary>
+    /// <remarks>
+    /// The file contains the values as plain text and is readable only by its owner. Each prefix needs its own file.
+    /// </remarks>
+    /// <value>The default is <see langword="null"/>, which disables the local copy.</value>
     public string? CopyFile { get; set; }
 
-    /// <summary>
-    /// Told what goes wrong. Null: the logging of the host that is built with this configuration; what happens before that,
-    /// or without a host, is written to the standard error output.
-    /// </summary>
+    /// <summary>Gets or sets the logger factory for errors and warnings.</summary>
+    /// <value>
+    /// The default is <see langword="null"/>, which uses the logging of the host that is built with this configuration.
+    /// Before the host is built, or without a host, messages are written to standard error.
+    /// </value>
     public ILoggerFactory? LoggerFactory { get; set; }
 
     internal void Check()
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(ClientSection);
         if (StartTimeout < TimeSpan.FromMilliseconds(100) || StartTimeout > TimeSpan.FromHours(1))
-            throw new ArgumentOutOfRangeException(nameof(StartTimeout), StartTimeout, $"{nameof(StartTimeout)} has to be from 0.1 s to 1 hour.");
+            throw new ArgumentOutOfRangeException(nameof(StartTimeout), StartTimeout, $"{nameof(StartTimeout)} must be between 0.1 s and 1 hour.");
         if (CopyFile is not null && string.IsNullOrWhiteSpace(CopyFile))
-            throw new ArgumentException($"{nameof(CopyFile)} is empty: it has to be a file's name, or null.");
+            throw new ArgumentException($"{nameof(CopyFile)} must be a file path or null, but is empty.");
     }
 }

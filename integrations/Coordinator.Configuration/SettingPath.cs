@@ -3,24 +3,24 @@ using Coordinator.Contracts;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// Which setting a key means. People separate its parts by '/', as keys do, by ':', as .NET does, and by "__", as environment
-/// variables do: all mean the same. Letter case makes no difference, as everywhere in .NET's configuration.
+/// Maps keys to setting paths. The separators '/' (keys), ':' (.NET) and "__" (environment variables) are equivalent.
+/// Paths are case-insensitive, as in all .NET configuration.
 /// </summary>
 internal static class SettingPath
 {
     private const string Separator = ":";
 
-    /// <summary>What the keys begin with; empty: all keys.</summary>
-    /// <exception cref="ArgumentException">No key can begin so.</exception>
+    /// <summary>Normalizes a key prefix. An empty prefix matches all keys.</summary>
+    /// <exception cref="ArgumentException">No valid key can have the prefix.</exception>
     public static string ToPrefix(string prefix)
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        // No key begins with '/': the prefix would silently match none.
+        // No key begins with '/', so such a prefix would silently match nothing.
         string text = prefix.Trim().TrimStart('/');
         if (text.Length > 0 && !text.EndsWith('/') && !text.EndsWith(':') && !text.EndsWith("__", StringComparison.Ordinal))
             text += "/";
         return (ResourceName.PrefixProblem(text) ?? (text.Length > 0 ? ResourceName.Problem(text + "x") : null)) is { } problem
-            ? throw new ArgumentException($"\"{prefix}\" begins no key. {problem}", nameof(prefix))
+            ? throw new ArgumentException($"\"{prefix}\" is not a valid key prefix. {problem}", nameof(prefix))
             : text;
     }
 
@@ -33,27 +33,27 @@ internal static class SettingPath
 
     public static string[] Split(string path) => path.Split(Separator);
 
-    /// <summary>Null: it has one part.</summary>
+    /// <summary>Returns the parent path, or null if the path has only one segment.</summary>
     public static string? ParentOf(string path) => path.LastIndexOf(':') is var at and >= 0 ? path[..at] : null;
 
     public static int Depth(string path) => path.AsSpan().Count(':');
 
-    /// <summary>Whether <paramref name="path"/> is a part of <paramref name="parent"/>, and not that itself.</summary>
+    /// <summary>Returns whether <paramref name="path"/> is a strict descendant of <paramref name="parent"/>.</summary>
     public static bool IsBelow(string path, string parent) =>
         path.Length > parent.Length && path[parent.Length] == ':' && path.StartsWith(parent, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>The key that a new setting gets: separated as its prefix is.</summary>
-    /// <exception cref="ArgumentException">No key can have that name.</exception>
+    /// <summary>Returns the key for a new setting, using the same separator as the prefix.</summary>
+    /// <exception cref="ArgumentException">The resulting key is invalid.</exception>
     public static string ToKey(string prefix, string path)
     {
         string separator = prefix.EndsWith(':') ? ":" : prefix.EndsWith("__", StringComparison.Ordinal) ? "__" : "/";
         string key = prefix + Of(path).Replace(Separator, separator, StringComparison.Ordinal);
         return ResourceName.Problem(key) is { } problem
-            ? throw new ArgumentException($"The setting \"{path}\" can't be stored as \"{key}\". {problem}", nameof(path))
+            ? throw new ArgumentException($"The setting \"{path}\" cannot be stored as \"{key}\". {problem}", nameof(path))
             : key;
     }
 
-    /// <summary>Whether it can be one part of a key and means the same there.</summary>
+    /// <summary>Returns whether the name can be one segment of a key without changing its meaning.</summary>
     public static bool IsPart(string name) =>
         !name.Contains('/') && !name.Contains("__", StringComparison.Ordinal) && ResourceName.Problem(name) is null;
 }

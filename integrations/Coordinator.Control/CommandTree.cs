@@ -8,17 +8,17 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 
 namespace Coordinator.Control;
 
-/// <summary>All commands, and what becomes of their failures.</summary>
+/// <summary>Builds the command tree and maps failures to messages and exit codes.</summary>
 internal static class CommandTree
 {
     public static async Task<int> RunAsync(string[] args)
     {
         using Signals signals = new();
         RootCommand root = Build(signals);
-        // A value that begins with @ is a value, and no file with arguments.
+        // Disable response files, so that a value can begin with @.
         ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
         bool runs = parsed.CommandResult.Command.Name is LockAndElectCommands.Lock or LockAndElectCommands.Elect or JobRunCommand.Run;
-        // Who has not chosen a command yet gets the whole help; a mistake gets one sentence.
+        // A missing subcommand prints the full help. Other usage errors print one line.
         if (parsed.Action is ParseErrorAction && (parsed.UnmatchedTokens.Count > 0 || parsed.CommandResult.Command.Subcommands.Count == 0))
         {
             await Console.Error.WriteLineAsync($"coordctl: {MistakeIn(parsed)}");
@@ -43,7 +43,7 @@ internal static class CommandTree
 
     internal static RootCommand Build(Signals signals)
     {
-        RootCommand root = new("Coordinator on the command line. Exit codes: 0 done, 1 the answer is no, 2 wrong usage, 3 no silo answers, 4 unknown whether it was done.");
+        RootCommand root = new("The Coordinator command-line tool. Exit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no server responded, 4 outcome unknown.");
         Connection.AddOptions(root);
         Output.AddOptions(root);
         Command[] commands =
@@ -64,21 +64,21 @@ internal static class CommandTree
         string command = "";
         for (SymbolResult? at = parsed.CommandResult; at is CommandResult one; at = one.Parent)
             command = $"{(one.Parent is null ? "coordctl" : one.Command.Name)} {command}";
-        string mistake = parsed.UnmatchedTokens is [var word, ..] ? $"\"{word}\" is not understood." : string.Join(' ', parsed.Errors.Select(error => error.Message));
-        return $"{mistake} \"{command}--help\" tells more.";
+        string mistake = parsed.UnmatchedTokens is [var word, ..] ? $"Unrecognized command or argument \"{word}\"." : string.Join(' ', parsed.Errors.Select(error => error.Message));
+        return $"{mistake} Run \"{command}--help\" for usage.";
     }
 
     private static (int Code, string Message)? Explain(Exception exception, Signals signals) => exception switch
     {
         OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
-        // There is a cluster where it was looked for.
-        CoordinatorTimeoutException { Refusal: ErrorCode.NoQuorum } e => (ExitCode.Unreachable, $"{e.Message} \"coordctl status\" says which peers are missing."),
+        // A server responded, so the address is correct.
+        CoordinatorTimeoutException { Refusal: ErrorCode.NoQuorum } e => (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
         CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
-        CoordinatorTimeoutException e => (ExitCode.Unreachable, $"{e.Message.TrimEnd('.')}. Is that where the cluster is? Otherwise say it with --endpoint or {ClientEnvironment.EndpointsVariable}."),
+        CoordinatorTimeoutException e => (ExitCode.Unreachable, $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {ClientEnvironment.EndpointsVariable}."),
         CoordinatorOutcomeUnknownException or CoordinatorException { Code: ErrorCode.OutcomeUnknown } => (ExitCode.Unknown, exception.Message),
-        RevisionCompactedException { CompactedRevision: > 0 } e => (ExitCode.No, $"{e.Message} The oldest that can be read is {e.CompactedRevision}."),
-        CoordinatorException { Code: ErrorCode.Unauthenticated } e => (ExitCode.No, $"{e.Message} Show an access token: --token-file, or {ClientEnvironment.TokenVariable}."),
+        RevisionCompactedException { CompactedRevision: > 0 } e => (ExitCode.No, $"{e.Message} The oldest available revision is {e.CompactedRevision}."),
+        CoordinatorException { Code: ErrorCode.Unauthenticated } e => (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {ClientEnvironment.TokenVariable}."),
         CoordinatorException e => (ExitCode.No, e.Message),
         StartupException e => (e.ExitCode == Installation.ExitCode.BadOptions ? ExitCode.Usage : ExitCode.No, e.Message),
         ArgumentException or FormatException or IOException or UnauthorizedAccessException => (ExitCode.Usage, exception.Message),

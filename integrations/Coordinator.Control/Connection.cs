@@ -6,32 +6,32 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Control;
 
-/// <summary>Where the cluster is, and who asks.</summary>
+/// <summary>The global options for the cluster's address and the caller's credentials.</summary>
 internal static class Connection
 {
     private static readonly Option<string[]> Endpoints = new("--endpoint", "-e", "--url")
     {
-        Description = $"Address of a silo; repeat it for several. Otherwise {ClientEnvironment.EndpointsVariable}, with commas, or {CoordinatorClientOptions.DefaultEndpoint}.",
+        Description = $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} (comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
         HelpName = "url",
         Recursive = true,
     };
 
-    // Not the token itself: whoever lists the machine's processes sees their arguments.
+    // There is no option for the token itself, because process arguments are visible to other users of the machine.
     private static readonly Option<string?> TokenFile = new("--token-file")
     {
-        Description = $"File with the access token, read for each connection. Otherwise {ClientEnvironment.TokenVariable} has the token.",
+        Description = $"A file that contains the access token, read for each connection. The default is the token in {ClientEnvironment.TokenVariable}.",
         HelpName = "file",
         Recursive = true,
     };
 
     private static readonly Option<string?> Authority = new("--ca")
     {
-        Description = $"PEM file of the authority that signed the silos' certificates. Otherwise {ClientEnvironment.AuthorityVariable}, or the system's.",
+        Description = $"The PEM file of the authority that signed the servers' certificates. The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
         HelpName = "file",
         Recursive = true,
     };
 
-    private static readonly Option<TimeSpan?> Patience = Durations.Option("--timeout", "How long to wait for an answer; by default 10 seconds.");
+    private static readonly Option<TimeSpan?> Patience = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
 
     public static void AddOptions(RootCommand root)
     {
@@ -50,7 +50,7 @@ internal static class Connection
         return new CoordinatorClient(options);
     }
 
-    /// <summary>For what only the HTTP interface has.</summary>
+    /// <summary>Creates a client for operations that only the HTTP interface provides.</summary>
     public static SiloApi OpenHttp(ParseResult parsed) => new(OptionsOf(parsed));
 
     public static CoordinatorClientOptions OptionsOf(ParseResult parsed)
@@ -67,7 +67,8 @@ internal static class Connection
         options.CertificateAuthority = parsed.GetValue(Authority) ?? options.CertificateAuthority;
         if (parsed.GetValue(TokenFile) is { } file)
         {
-            // Now, so that a wrong file is told at once; and for each connection, as a command that waits outlives a token that is renewed.
+            // Read the file now to report an invalid token immediately. Read it again for each connection, because a
+            // long-running command can outlive a rotated token.
             if (AccessToken.Problem(File.ReadAllText(file)) is { } problem)
                 throw new ArgumentException($"{file}: {problem}");
             options.Token = null;

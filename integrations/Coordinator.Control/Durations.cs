@@ -5,17 +5,17 @@ using Coordinator.Client.Settings;
 
 namespace Coordinator.Control;
 
-/// <summary>Durations in arguments, and in what is shown.</summary>
+/// <summary>Parses durations in arguments and formats them for output.</summary>
 internal static class Durations
 {
     public static Option<TimeSpan?> Option(string name, string description, string examples = "30s, 1m30s or 500ms") => new(name)
     {
-        Description = $"{description} Such as {examples}.",
+        Description = $"{description} Examples: {examples}.",
         HelpName = "duration",
         CustomParser = Parse,
     };
 
-    /// <summary>Short, for a person.</summary>
+    /// <summary>Formats a duration in a short, human-readable form.</summary>
     public static string Format(TimeSpan duration) => duration switch
     {
         { TotalSeconds: < 1 } => $"{duration.TotalMilliseconds.ToString("0", CultureInfo.InvariantCulture)} ms",
@@ -30,7 +30,7 @@ internal static class Durations
         string text = argument.Tokens[0].Value;
         TimeSpan? parsed = DurationText.Parse(text);
         if (parsed is null)
-            argument.AddError($"\"{text}\" is no duration: write {DurationText.Examples}.");
+            argument.AddError($"\"{text}\" is not a valid duration. Use a value such as {DurationText.Examples}.");
         return parsed;
     }
 }

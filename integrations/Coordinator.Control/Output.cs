@@ -9,16 +9,16 @@ using Spectre.Console;
 
 namespace Coordinator.Control;
 
-/// <summary>Tables for people, JSON for programs.</summary>
+/// <summary>Writes command output as tables or as JSON.</summary>
 internal static class Output
 {
     private const int WidthOfFiles = 10_000;
     private const int PipeError = 32;
 
-    /// <summary>A cut name of fewer characters says nothing.</summary>
+    /// <summary>Names are not truncated below this length, because they would be unrecognizable.</summary>
     private const int CutMin = 8;
 
-    private static readonly Option<bool> Json = new("--json") { Description = "Answer in JSON, for programs.", Recursive = true };
+    private static readonly Option<bool> Json = new("--json") { Description = "Prints the output as JSON.", Recursive = true };
 
     private static readonly JsonSerializerOptions Format = new(JsonSerializerDefaults.Web)
     {
@@ -29,13 +29,17 @@ internal static class Output
 
     public static void AddOptions(RootCommand root) => root.Add(Json);
 
-    /// <summary>.NET's own writer passes over it that the reader of a pipe has gone, and whoever writes for ever would not end.</summary>
+    /// <summary>
+    /// Replaces the console writer with one that throws on a broken pipe. .NET's writer ignores it, so a command with
+    /// endless output would never exit.
+    /// </summary>
     public static void NoticeBrokenPipe()
     {
         if (OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
             return;
         FileStream output = new(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, bufferSize: 0);
-        // A file may be shared with other programs, whose place in it only the console's own writer moves on.
+        // Keep the console writer for files. Only that writer advances the file offset, which may be shared with other
+        // processes.
         if (!output.CanSeek)
             Console.SetOut(new StreamWriter(output) { AutoFlush = true });
     }
@@ -44,23 +48,30 @@ internal static class Output
 
     public static bool IsJson(ParseResult parsed) => parsed.GetValue(Json);
 
-    /// <summary>Characters as they are, but for a code page, as Windows' consoles have, which would lose most of them.</summary>
+    /// <summary>
+    /// Returns an encoder that leaves Unicode unescaped, unless the output uses a legacy code page that would lose
+    /// characters, as Windows consoles do.
+    /// </summary>
     internal static JavaScriptEncoder EncoderFor(Encoding output) =>
         output.CodePage is 65001 or 1200 or 1201 or 12000 or 12001 ? JavaScriptEncoder.UnsafeRelaxedJsonEscaping : JavaScriptEncoder.Default;
 
-    /// <summary>As <see cref="WriteJson"/> writes it.</summary>
+    /// <summary>Converts a value to JSON in the format of <see cref="WriteJson"/>.</summary>
     public static JsonObject ToJson<T>(T value) => JsonSerializer.SerializeToNode(value, Format)!.AsObject();
 
-    /// <summary>One line.</summary>
+    /// <summary>Writes a value as one line of JSON.</summary>
     public static void WriteJson<T>(T value) => Console.Out.WriteLine(JsonSerializer.Serialize(value, Format));
 
-    /// <param name="isCut">Each row has one line, if that can be: rather than to be folded, long names are cut in the middle. Not so in a pipe.</param>
+    /// <summary>Writes a table.</summary>
+    /// <param name="isCut">
+    /// Whether to truncate long values in the middle instead of wrapping them, so that each row fits on one line.
+    /// Redirected output is not truncated.
+    /// </param>
     public static void WriteTable(IReadOnlyList<string> columns, IEnumerable<IReadOnlyList<string>> rows, bool isCut = false)
     {
         IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings
         {
             Out = new AnsiConsoleOutput(Console.Out),
-            // They take the log of a build for a terminal with colours, also where the table goes into a pipe.
+            // The default enrichers treat a CI build as a color terminal, even if the output is redirected.
             Enrichment = new ProfileEnrichment { UseDefaultEnrichers = false },
         });
         if (Console.IsOutputRedirected)
@@ -68,7 +79,9 @@ internal static class Output
         console.Write(TableOf(columns, isCut ? Cut(columns, rows, console.Profile.Width) : rows).Border(Console.IsOutputRedirected ? TableBorder.None : TableBorder.Rounded));
     }
 
-    /// <summary>Where it is too wide, its widest columns of words are folded. Numbers stay whole, so that they can be copied.</summary>
+    /// <summary>
+    /// Builds a table in which only text columns wrap. Numbers stay on one line, so that they can be copied.
+    /// </summary>
     internal static Table TableOf(IReadOnlyList<string> columns, IEnumerable<IReadOnlyList<string>> rows)
     {
         List<IReadOnlyList<string>> all = [.. rows];
@@ -78,19 +91,19 @@ internal static class Output
             bool isNumber = all.TrueForAll(row => row[i].All(char.IsAsciiDigit));
             table.AddColumn(new TableColumn(new Text(columns[i], new Style(decoration: Decoration.Bold))) { NoWrap = isNumber });
         }
-        // As text: what looks like markup in a name is part of the name.
+        // Use plain text, so that markup characters in a name are not interpreted.
         foreach (IReadOnlyList<string> row in all)
             table.AddRow(row.Select(cell => new Text(Printable(cell))));
         return table;
     }
 
-    /// <summary>The widest columns of words are cut to what is left of the width.</summary>
+    /// <summary>Truncates the widest text columns until the table fits the width.</summary>
     internal static IEnumerable<IReadOnlyList<string>> Cut(IReadOnlyList<string> columns, IEnumerable<IReadOnlyList<string>> rows, int width)
     {
         List<IReadOnlyList<string>> all = [.. rows];
         int[] widths = [.. columns.Select((title, i) => all.Select(row => row[i].Length).Append(title.Length).Max())];
         int[] words = [.. Enumerable.Range(0, columns.Count).Where(i => all.Exists(row => !row[i].All(char.IsAsciiDigit)))];
-        // Each column has a line and two spaces beside it.
+        // Each column also needs a border and two spaces.
         int surplus = widths.Sum() + (3 * columns.Count) + 1 - width;
         for (; surplus > 0 && words.Length > 0; surplus--)
         {
@@ -107,7 +120,7 @@ internal static class Output
 
     public static string ListOf(JsonNode? texts) => string.Join(", ", texts?.AsArray().Select(text => text?.ToString()) ?? []);
 
-    /// <summary>Without what a terminal would take for orders.</summary>
+    /// <summary>Replaces control characters, which a terminal would interpret.</summary>
     public static string Printable(string text) => text.Any(char.IsControl)
         ? string.Concat(text.Select(c => char.IsControl(c) ? c == '\n' ? '⏎' : '\uFFFD' : c))
         : text;

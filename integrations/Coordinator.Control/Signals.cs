@@ -3,7 +3,9 @@ using System.Runtime.InteropServices;
 
 namespace Coordinator.Control;
 
-/// <summary>Signals that ask this program to stop: they end what it waits for, or go on to the command that it runs.</summary>
+/// <summary>
+/// Handles stop signals. A signal cancels the current wait, or is forwarded to the running child command.
+/// </summary>
 internal sealed class Signals : IDisposable
 {
     private static readonly (PosixSignal Signal, int Number)[] Numbers =
@@ -13,7 +15,7 @@ internal sealed class Signals : IDisposable
     private const int Quit = 3;
     private const int Terminate = 15;
 
-    /// <summary>A command that ends so soon after a signal may have ended by it.</summary>
+    /// <summary>A command that exits within this time after a signal may have exited because of it.</summary>
     private static readonly TimeSpan EndsWithin = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -29,21 +31,21 @@ internal sealed class Signals : IDisposable
 
     public Signals() => _registrations = [.. Numbers.Select(known => PosixSignalRegistration.Create(known.Signal, context => Handle(context, known.Number)))];
 
-    /// <summary>Cancelled by the first signal that comes while no command runs.</summary>
+    /// <summary>Canceled by the first signal that arrives while no child command is running.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>How many have come, with <see cref="Stop"/>.</summary>
+    /// <summary>The number of signals received, including calls to <see cref="Stop"/>.</summary>
     public int Received => Volatile.Read(ref _received);
 
-    /// <summary>Somebody has sent one, from outside of this program.</summary>
+    /// <summary>Whether a signal was received from outside this process.</summary>
     public bool HasCome => _last != 0;
 
-    /// <summary>Somebody at the keyboard has sent the last one, and not a machine that shuts down.</summary>
+    /// <summary>Whether the last signal is a keyboard signal, as opposed to one from a system shutdown.</summary>
     public bool IsTyped => _last is Interrupt or Quit;
 
     /// <summary>
-    /// From now on signals are for this process and all that it has started, also when it has ended itself. One that has come before
-    /// is passed on too.
+    /// Forwards later signals to the process and its descendants, even after the process has exited. An earlier signal
+    /// is forwarded too.
     /// </summary>
     public void PassTo(int process, ProcessFamily family)
     {
@@ -57,13 +59,16 @@ internal sealed class Signals : IDisposable
         }
     }
 
-    /// <summary>The process has ended: finds what goes on of all that was told to stop.</summary>
+    /// <summary>
+    /// Returns the signaled descendants that are still running. Call this after the command has exited.
+    /// </summary>
     public IReadOnlyList<StartedProcess> FindLeft()
     {
         lock (_lock)
         {
             _hasEnded = true;
-            // Of no signal, or one that all have survived: what the command has left running is meant to go on.
+            // If there was no signal, or the command survived it, the processes that it left running are meant to
+            // continue.
             if (Received == 0 || _family is null)
                 return [];
             if (_family.Living(_told).Count > 0 || Stopwatch.GetElapsedTime(Volatile.Read(ref _lastAt)) < EndsWithin)
@@ -72,10 +77,10 @@ internal sealed class Signals : IDisposable
         }
     }
 
-    /// <summary>As if SIGTERM had come.</summary>
+    /// <summary>Acts as if SIGTERM had been received.</summary>
     public void Stop() => Handle(Terminate);
 
-    /// <summary>Signals are for this program again.</summary>
+    /// <summary>Stops forwarding signals.</summary>
     public void TakeBack()
     {
         lock (_lock)
@@ -109,17 +114,17 @@ internal sealed class Signals : IDisposable
         }
     }
 
-    // A shell that is told to stop ends, and leaves what it runs behind: so all are told, and waited for.
+    // A signaled shell exits and leaves its children running, so signal all descendants and wait for them.
     private void Pass(ProcessFamily family, int number, bool isTyped)
     {
         _told.UnionWith(family.StartedBy(_process, _told));
         List<int> all = [.. family.Living(_told).Select(one => one.Id)];
         if (!_hasEnded)
             all.Insert(0, _process);
-        // What a shell runs in the background is deaf to the keys: once the command has ended, it has to be asked otherwise.
+        // A shell's background jobs ignore keyboard signals, so use SIGTERM once the command has exited.
         if (isTyped && _hasEnded)
             number = Terminate;
-        // The terminal has sent it to its foreground group already.
+        // The terminal has already sent the signal to its foreground process group.
         else if (isTyped)
             all.RemoveAll(family.IsInOwnGroup);
         foreach (int id in all)

@@ -11,8 +11,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Control;
 
 /// <summary>
-/// The HTTP interface, for what the .NET client has no members for. Any of the silos answers. Invariant: a request that may have been
-/// carried out is not sent again, unless repeating it does no harm.
+/// A client for the HTTP interface, for operations that the .NET client lacks. It tries each server in turn. A request
+/// that may have been applied is resent only if it is idempotent.
 /// </summary>
 internal sealed class SiloApi : IDisposable
 {
@@ -31,11 +31,13 @@ internal sealed class SiloApi : IDisposable
 
     public Task<JsonObject> GetAsync(string path, CancellationToken cancelled) => AskAsync(HttpMethod.Get, path, null, isRepeatable: true, cancelled);
 
-    /// <summary>All pages of a listing.</summary>
-    /// <param name="path">With a query.</param>
-    /// <param name="next">What the page after this item is asked for with.</param>
-    /// <param name="after">Where to begin; null: at the beginning.</param>
-    /// <param name="cursor">The parameter that says so: a listing may go back in time.</param>
+    /// <summary>Reads all pages of a listing.</summary>
+    /// <param name="path">The path, including a query string.</param>
+    /// <param name="next">Returns the cursor for the page after an item.</param>
+    /// <param name="after">The initial cursor, or null to start at the beginning.</param>
+    /// <param name="cursor">
+    /// The name of the cursor parameter, which differs for listings that go backward in time.
+    /// </param>
     public async Task<List<JsonNode>> ListAsync(
         string path, string items, Func<JsonNode, string> next, string? after, CancellationToken cancelled, string cursor = "after")
     {
@@ -50,17 +52,20 @@ internal sealed class SiloApi : IDisposable
         }
     }
 
-    /// <param name="isRepeatable">Whether twice is the same as once.</param>
-    /// <exception cref="CoordinatorException">A silo refused, or it is unknown whether it was done.</exception>
-    /// <exception cref="CoordinatorOutcomeUnknownException">A change was sent, and no answer says what became of it.</exception>
-    /// <exception cref="CoordinatorTimeoutException">None answers, and nothing was done.</exception>
+    /// <summary>Sends a request.</summary>
+    /// <param name="isRepeatable">Whether the request is idempotent.</param>
+    /// <exception cref="CoordinatorException">A server rejected the request or reported an unknown outcome.</exception>
+    /// <exception cref="CoordinatorOutcomeUnknownException">
+    /// A change was sent, but no response confirmed its outcome.
+    /// </exception>
+    /// <exception cref="CoordinatorTimeoutException">No server responded, and nothing was changed.</exception>
     public async Task<JsonObject> AskAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
     {
         long begun = Stopwatch.GetTimestamp();
         using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
         patience.CancelAfter(_options.RequestTimeout);
-        string reason = "no answer in time";
-        // What a silo says tells more than that another one doesn't answer.
+        string reason = "the request timed out";
+        // Prefer a server's error response to another server's connection failure, because it is more informative.
         CoordinatorException? refused = null;
         bool mayBeDone = false;
         while (Stopwatch.GetElapsedTime(begun) < _options.RequestTimeout)
@@ -68,10 +73,10 @@ internal sealed class SiloApi : IDisposable
             foreach (string endpoint in _options.Endpoints)
             {
                 using HttpRequestMessage request = new(method, endpoint.TrimEnd('/') + path);
-                // Without a body it has an empty one, which shows just as well whether it was sent.
+                // A request without a body gets an empty one, so that it also records whether it was sent.
                 SentContent? change = method == HttpMethod.Get ? null : new SentContent(body?.ToJsonString() ?? "");
                 request.Content = change;
-                // One that takes requests and does not answer must not use up the time of the others.
+                // Limit each attempt, so that an unresponsive server does not use up the time for the other servers.
                 using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
                 if (isRepeatable)
                     turn.CancelAfter(_options.RequestTimeout / _options.Endpoints.Count);
@@ -80,7 +85,7 @@ internal sealed class SiloApi : IDisposable
                     using HttpResponseMessage response = await _http.SendAsync(request, turn.Token);
                     string text = await response.Content.ReadAsStringAsync(turn.Token);
                     if (response.IsSuccessStatusCode)
-                        return JsonNode.Parse(text) as JsonObject ?? throw new JsonException("It is no object.");
+                        return JsonNode.Parse(text) as JsonObject ?? throw new JsonException("The response is not a JSON object.");
                     CoordinatorException refusal = RefusalOf(response.StatusCode, text);
                     if (response.StatusCode == HttpStatusCode.GatewayTimeout ? !isRepeatable : response.StatusCode != HttpStatusCode.ServiceUnavailable)
                         throw refusal;
@@ -99,18 +104,18 @@ internal sealed class SiloApi : IDisposable
                 }
                 catch (JsonException e)
                 {
-                    throw new IOException($"{endpoint} is no silo of Coordinator: what it answers can't be read. {e.Message}", e);
+                    throw new IOException($"{endpoint} returned an invalid response and does not appear to be a Coordinator server. {e.Message}", e);
                 }
                 if (mayBeDone && !isRepeatable)
-                    throw new CoordinatorOutcomeUnknownException($"{endpoint} was asked, and did not answer ({reason}): it may or may not have been done.");
+                    throw new CoordinatorOutcomeUnknownException($"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
             }
             await Task.Delay(BetweenRounds, cancelled);
         }
         string silos = string.Join(", ", _options.Endpoints);
         reason = refused is null ? reason : $"{refused.Code}. {refused.Message}".TrimEnd();
         throw mayBeDone
-            ? new CoordinatorOutcomeUnknownException($"It was sent, and no answer came from {silos} ({reason}): it may or may not have been done.")
-            : new CoordinatorTimeoutException($"No silo {(refused is null ? "answers" : "can do it")} at {silos}: {reason}") { Refusal = refused?.Code };
+            ? new CoordinatorOutcomeUnknownException($"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")
+            : new CoordinatorTimeoutException($"No server {(refused is null ? "responded" : "could handle the request")} at {silos}: {reason}") { Refusal = refused?.Code };
     }
 
     private static CoordinatorException RefusalOf(HttpStatusCode status, string problem)
@@ -118,13 +123,16 @@ internal sealed class SiloApi : IDisposable
         JsonNode? json = problem.StartsWith('{') ? JsonNode.Parse(problem) : null;
         return Enum.TryParse(json?["code"]?.GetValue<string>(), out ErrorCode code)
             ? Refusal.Of(code, json?["detail"]?.GetValue<string>() ?? "")
-            // A proxy's, which has passed the request on; or a silo's that is starting.
+            // The response is from a proxy that forwarded the request, or from a server that is starting.
             : new CoordinatorException(
                 status == HttpStatusCode.GatewayTimeout ? ErrorCode.OutcomeUnknown : ErrorCode.Internal,
-                json?["detail"]?.GetValue<string>() ?? $"The answer is {(int)status} {status}.");
+                json?["detail"]?.GetValue<string>() ?? $"The server responded with {(int)status} {status}.");
     }
 
-    /// <summary>JSON that knows whether a silo may have got it: it is written as soon as there is a connection.</summary>
+    /// <summary>
+    /// JSON content that records whether a server may have received it. The content is written as soon as a connection
+    /// exists.
+    /// </summary>
     private sealed class SentContent : ByteArrayContent
     {
         public SentContent(string json) : base(Encoding.UTF8.GetBytes(json))

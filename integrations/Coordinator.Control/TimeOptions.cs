@@ -3,17 +3,21 @@ using System.CommandLine.Parsing;
 
 namespace Coordinator.Control;
 
-/// <summary>Times of day as options. Which time one was taken for is said on standard error, so that nobody is an hour off without knowing.</summary>
+/// <summary>
+/// Creates options that take a time. The interpreted time is printed on standard error, so that a time zone mistake
+/// does not go unnoticed.
+/// </summary>
 internal static class TimeOptions
 {
     public static Option<ReadTime?> Make(string name, string description) => new(name)
     {
-        Description = $"{description} Such as {TimeText.Examples}. Without a time zone it is this machine's.",
+        Description = $"{description} Examples: {TimeText.Examples}. The default time zone is this machine's.",
         HelpName = "time",
         CustomParser = Parse,
     };
 
-    /// <returns>The time that was said; null: none was.</returns>
+    /// <summary>Reads an option and prints its interpretation.</summary>
+    /// <returns>The time, or null if the option was omitted.</returns>
     public static DateTimeOffset? Read(ParseResult parsed, Option<ReadTime?> option)
     {
         if (parsed.GetValue(option) is not { } time)
@@ -22,7 +26,7 @@ internal static class TimeOptions
         return time.At;
     }
 
-    /// <summary>As an HTTP parameter.</summary>
+    /// <summary>Formats a time as a query string parameter.</summary>
     public static string Query(string name, DateTimeOffset? time) => time is { } at ? $"&{name}={at.UtcDateTime:yyyy-MM-ddTHH:mm:ss.fff}Z" : "";
 
     private static ReadTime? Parse(ArgumentResult argument)
@@ -33,7 +37,7 @@ internal static class TimeOptions
             ReadTime time = TimeText.Parse(argument.Tokens[0].Value, now, TimeZoneInfo.Local);
             if (time.At <= now)
                 return time;
-            argument.AddError($"{time} is yet to come.");
+            argument.AddError($"{time} is in the future.");
         }
         catch (FormatException e)
         {

@@ -6,8 +6,8 @@ using Coordinator.Client.Settings;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Times of day as people type them at three in the morning, and as all of them are shown. Without a time zone the machine's is meant; a time
-/// that there was twice or never, as the clocks were changed that day, is refused.
+/// Parses times in the informal formats that operators type, and formats times for output. The default time zone is the
+/// machine's. A time that daylight saving skips or repeats is rejected.
 /// </summary>
 internal static partial class TimeText
 {
@@ -19,14 +19,18 @@ internal static partial class TimeText
 
     private static readonly string[] Clocks = ["H:mm", "H:mm:ss", "H:mm:ss.FFFFFFF", "H.mm", "h:mm tt", "h:mmtt", "h:mm:ss tt", "h tt", "htt", "HHmmss"];
 
-    /// <summary>As everywhere, with its time zone: that of this machine.</summary>
+    /// <summary>Formats a time in this machine's time zone, with its offset.</summary>
     public static string Format(DateTimeOffset time) => time.ToLocalTime().ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture);
 
-    /// <param name="time">Null: nobody has noted it.</param>
+    /// <summary>Formats a time from a JSON response.</summary>
+    /// <param name="time">The time, or null if none was recorded.</param>
     public static string OfJson(JsonNode? time) => time is null ? "" : Format(time.GetValue<DateTimeOffset>());
 
-    /// <param name="machine">The zone of who doesn't say one.</param>
-    /// <exception cref="FormatException">It is none, or there was no such time, or two; the message says what to write.</exception>
+    /// <summary>Parses a time.</summary>
+    /// <param name="machine">The time zone to use if the text has none.</param>
+    /// <exception cref="FormatException">
+    /// The text is not a time, or the time does not exist or is ambiguous.
+    /// </exception>
     public static ReadTime Parse(string text, DateTimeOffset now, TimeZoneInfo machine)
     {
         string rest = text.Trim();
@@ -38,20 +42,20 @@ internal static partial class TimeText
         TimeZoneInfo zone = named ?? machine;
         DateTime today = offset is { } fromUtc ? now.ToOffset(fromUtc).DateTime : TimeZoneInfo.ConvertTime(now, zone).DateTime;
         if (Read(rest, today) is not { } local)
-            throw new FormatException($"\"{text}\" is no time: write {Examples}.");
+            throw new FormatException($"\"{text}\" is not a valid time. Use a value such as {Examples}.");
         if (offset is { } said)
             return new ReadTime(new DateTimeOffset(local, said), Zone: null, IsMachines: false);
         if (zone.IsInvalidTime(local))
-            throw new FormatException($"There was no {local:yyyy-MM-dd HH:mm} in {zone.Id}: the clocks were put forward then.");
+            throw new FormatException($"{local:yyyy-MM-dd HH:mm} does not exist in {zone.Id} because the clocks were set forward.");
         if (zone.IsAmbiguousTime(local))
         {
             string[] both = [.. zone.GetAmbiguousTimeOffsets(local).OrderDescending().Select(one => new DateTimeOffset(local, one).ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture))];
-            throw new FormatException($"{local:yyyy-MM-dd HH:mm} came twice in {zone.Id}, as the clocks were put back then: write \"{both[0]}\" or \"{both[1]}\".");
+            throw new FormatException($"{local:yyyy-MM-dd HH:mm} is ambiguous in {zone.Id} because the clocks were set back. Use \"{both[0]}\" or \"{both[1]}\".");
         }
         return new ReadTime(new DateTimeOffset(local, zone.GetUtcOffset(local)), zone, IsMachines: named is null);
     }
 
-    /// <summary>A time of the clock alone is the last one that there was.</summary>
+    /// <summary>Parses a local date and time. A time without a date means its most recent occurrence.</summary>
     private static DateTime? Read(string text, DateTime now)
     {
         string words = Between().Replace(text, " ").Trim();
@@ -65,7 +69,7 @@ internal static partial class TimeText
             return now.Date + clock <= now ? now.Date + clock : now.Date.AddDays(-1) + clock;
         if (day is not null)
             return words.Length == 0 ? day : ClockOf(words) is { } then ? day + then : null;
-        // The date ends at one of the spaces, or the text with it.
+        // The date ends at a space or at the end of the text.
         for (int end = words.Length; end > 0; end = words.LastIndexOf(' ', end - 1))
         {
             if (!DateTime.TryParseExact(words[..end], Dates, CultureInfo.InvariantCulture, Loosely, out DateTime date))
@@ -78,7 +82,9 @@ internal static partial class TimeText
     private static TimeSpan? ClockOf(string text) =>
         DateTime.TryParseExact(text, Clocks, CultureInfo.InvariantCulture, Loosely, out DateTime clock) ? clock.TimeOfDay : null;
 
-    /// <summary>Z, an offset, or a name that this machine knows, at the end.</summary>
+    /// <summary>
+    /// Removes and returns a trailing time zone: Z, an offset or a zone name that this machine knows.
+    /// </summary>
     private static (TimeSpan? Offset, TimeZoneInfo? Named) TakeZone(ref string text)
     {
         if (Offset().Match(text) is { Success: true } offset)
@@ -87,7 +93,7 @@ internal static partial class TimeText
             if (offset.Groups["sign"].Length == 0)
                 return (TimeSpan.Zero, null);
             TimeSpan size = new(Number("hours"), Number("minutes"), 0);
-            return size.TotalHours <= 14 ? (offset.Groups["sign"].Value == "-" ? -size : size, null) : throw new FormatException($"No time zone is {size.TotalHours} hours from UTC.");
+            return size.TotalHours <= 14 ? (offset.Groups["sign"].Value == "-" ? -size : size, null) : throw new FormatException($"A UTC offset of {size.TotalHours} hours is out of range.");
 
             int Number(string part) => offset.Groups[part].Success ? int.Parse(offset.Groups[part].ValueSpan, CultureInfo.InvariantCulture) : 0;
         }
@@ -99,22 +105,23 @@ internal static partial class TimeText
         return (null, zone);
     }
 
-    /// <summary>What may stand between a date and a time beside a space.</summary>
+    /// <summary>Matches the separators that are allowed between a date and a time.</summary>
     [GeneratedRegex(@"(?<=\d)T(?=\d)|\s+at\s+|,\s*|\s+", RegexOptions.IgnoreCase)]
     private static partial Regex Between();
 
     [GeneratedRegex(@"^(.+?)\s+ago$", RegexOptions.IgnoreCase)]
     private static partial Regex Ago();
 
-    // Only behind a time of the clock: the end of 2026-12-20 is no offset.
+    // Match an offset only after a time of day, so that the end of 2026-12-20 is not mistaken for one.
     [GeneratedRegex(@"(?<=:\d\d(?:[.]\d+)?|[ap]m)\s*(?:Z|UTC|GMT)?(?<sign>[+-])(?<hours>\d{1,2}):?(?<minutes>\d\d)?$|(?<=\d)\s*(?:Z|UTC|GMT)(?<sign>)$", RegexOptions.IgnoreCase)]
     private static partial Regex Offset();
 }
 
-/// <param name="Zone">Null: an offset was said.</param>
+/// <summary>A parsed time.</summary>
+/// <param name="Zone">The time zone, or null if the text had an explicit offset.</param>
 internal readonly record struct ReadTime(DateTimeOffset At, TimeZoneInfo? Zone, bool IsMachines)
 {
-    /// <summary>Which time it was taken for.</summary>
+    /// <summary>Describes how the time was interpreted.</summary>
     public override string ToString() => At.ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture)
         + (IsMachines ? $" (this machine's time zone, {Zone!.Id})" : Zone is not null ? $" ({Zone.Id})" : "");
 }

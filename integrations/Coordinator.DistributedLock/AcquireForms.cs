@@ -2,9 +2,9 @@ using Coordinator.Client;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>The four forms in which DistributedLock acquires anything, made of the client's two.</summary>
-/// <param name="acquire">Throws a <see cref="TimeoutException"/> when the wait is over.</param>
-/// <param name="tryAcquire">Null when the wait is over.</param>
+/// <summary>Implements DistributedLock's four acquire methods with the client's two.</summary>
+/// <param name="acquire">Acquires the grant, and throws a <see cref="TimeoutException"/> if the wait times out.</param>
+/// <param name="tryAcquire">Acquires the grant, and returns <see langword="null"/> if the wait times out.</param>
 internal sealed class AcquireForms<THolding, THandle>(
     Func<AcquireOptions, CancellationToken, Task<THolding>> acquire,
     Func<AcquireOptions, CancellationToken, Task<THolding?>> tryAcquire,

@@ -3,12 +3,14 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>What the client's calls end with, in DistributedLock's terms.</summary>
+/// <summary>
+/// Translates the results and exceptions of client calls into those that DistributedLock callers expect.
+/// </summary>
 internal static class Calls
 {
     /// <summary>
-    /// Blocks. The client's own task needs no other thread; one that awaits it would go on in the thread pool, which may be full of
-    /// callers that block like this one.
+    /// Blocks on the client's task directly, which needs no other thread. A wrapping async method would continue on the
+    /// thread pool, which blocked callers can starve.
     /// </summary>
     public static T Result<T>(Task<T> call)
     {
@@ -47,11 +49,14 @@ internal static class Calls
         }
     }
 
-    /// <returns>Null: it is what a caller of DistributedLock expects.</returns>
+    /// <summary>Translates an exception.</summary>
+    /// <returns>
+    /// The replacement, or <see langword="null"/> if a DistributedLock caller expects the original exception.
+    /// </returns>
     private static Exception? Translate(Exception e) => e switch
     {
         CoordinatorException { Code: ErrorCodes.DeadlockDetected } => new DeadlockException(e.Message, e),
-        // There a TimeoutException says that somebody else has it.
+        // In DistributedLock, a TimeoutException means that another client holds the lock.
         CoordinatorTimeoutException => new CoordinatorException(ErrorCodes.DeadlineExceeded, e.Message, e),
         _ => null,
     };

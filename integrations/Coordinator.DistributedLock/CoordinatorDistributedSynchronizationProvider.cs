@@ -3,14 +3,17 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>
-/// Makes what DistributedLock has interfaces for, held on a Coordinator cluster. Any text is a name: one that Coordinator doesn't
-/// allow is replaced by its hash, as the lock's <c>Name</c> shows. Locks and reader-writer locks have the same names, semaphores
-/// their own. Thread-safe; one for a process.
-/// </summary>
-/// <example><code>
+/// <summary>Implements the DistributedLock provider interfaces on a Coordinator cluster.</summary>
+/// <remarks>
+/// Any string can be used as a name. A name that is not valid in Coordinator is replaced by its hash, which the lock's
+/// <c>Name</c> property shows. Locks and reader-writer locks share their names, and semaphores have separate names. The
+/// provider is thread-safe, so create one per process.
+/// </remarks>
+/// <example>
+/// <code>
 /// IDistributedLockProvider provider = new CoordinatorDistributedSynchronizationProvider("http://127.0.0.1:7400");
-/// </code></example>
+/// </code>
+/// </example>
 public sealed class CoordinatorDistributedSynchronizationProvider :
     IDistributedLockProvider, IDistributedUpgradeableReaderWriterLockProvider, IDistributedSemaphoreProvider, IAsyncDisposable, IDisposable
 {
@@ -18,30 +21,58 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     private SharedClient? _shared;
 
     /// <summary>
-    /// With the client that all providers of this address in the program share. It ends, and with it all that is held, with the last of
-    /// them that is disposed of.
+    /// Initializes a new instance of the <see cref="CoordinatorDistributedSynchronizationProvider"/> class that
+    /// connects to an endpoint.
     /// </summary>
+    /// <remarks>
+    /// All providers for the same endpoint in the process share one client. Disposing the last of them disposes the
+    /// client and releases all of its locks.
+    /// </remarks>
+    /// <param name="endpoint">The HTTP or HTTPS address of a server.</param>
     public CoordinatorDistributedSynchronizationProvider(string endpoint)
     {
         _shared = SharedClient.Of(endpoint);
         _client = _shared.Client;
     }
 
-    /// <summary>With the program's client, which stays the caller's.</summary>
+    /// <summary>
+    /// Initializes a new instance of the <see cref="CoordinatorDistributedSynchronizationProvider"/> class that uses an
+    /// existing client.
+    /// </summary>
+    /// <param name="client">The client. The caller remains responsible for disposing it.</param>
+    /// <exception cref="ArgumentNullException"><paramref name="client"/> is <see langword="null"/>.</exception>
     public CoordinatorDistributedSynchronizationProvider(CoordinatorClient client)
     {
         ArgumentNullException.ThrowIfNull(client);
         _client = client;
     }
 
+    /// <summary>Creates an exclusive lock. The lock is not acquired yet.</summary>
+    /// <param name="name">The name of the lock.</param>
+    /// <returns>The lock.</returns>
     public IDistributedLock CreateLock(string name) => new CoordinatorLock(_client, [SafeName.Of(name)]);
 
+    /// <summary>Creates a reader-writer lock. The lock is not acquired yet.</summary>
+    /// <param name="name">The name of the lock.</param>
+    /// <returns>The lock.</returns>
     public IDistributedReaderWriterLock CreateReaderWriterLock(string name) => CreateUpgradeableReaderWriterLock(name);
 
+    /// <summary>
+    /// Creates a reader-writer lock that supports upgradeable read locks. The lock is not acquired yet.
+    /// </summary>
+    /// <param name="name">The name of the lock.</param>
+    /// <returns>The lock.</returns>
     public IDistributedUpgradeableReaderWriterLock CreateUpgradeableReaderWriterLock(string name) =>
         new CoordinatorReaderWriterLock(_client, SafeName.Of(name));
 
-    /// <param name="maxCount">All who use the name at the same time say the same. From a million on it is a million.</param>
+    /// <summary>Creates a semaphore. No permit is acquired yet.</summary>
+    /// <param name="name">The name of the semaphore.</param>
+    /// <param name="maxCount">
+    /// The total number of permits, which is capped at 1,000,000. All concurrent users of the semaphore must specify
+    /// the same number.
+    /// </param>
+    /// <returns>The semaphore.</returns>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="maxCount"/> is less than 1.</exception>
     public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
@@ -49,22 +80,32 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     }
 
     /// <summary>
-    /// For the days of a move: its locks are held with this provider and with that of before, so that programs which use only that one, and
-    /// those that use this alone, are both kept out.
+    /// Creates a provider that holds each lock in both this provider and a previous one, for use during a migration.
     /// </summary>
-    /// <param name="before">It stays the caller's.</param>
+    /// <remarks>
+    /// Its locks exclude processes that use only the previous provider and processes that use only Coordinator.
+    /// </remarks>
+    /// <param name="before">The previous provider. The caller remains responsible for disposing it.</param>
+    /// <returns>The combined provider.</returns>
     public IDistributedLockProvider Alongside(IDistributedLockProvider before)
     {
         ArgumentNullException.ThrowIfNull(before);
         return new MovingLockProvider(before, this);
     }
 
-    /// <summary>
-    /// Waits until all of the locks are free at once, and takes them together: at most 32, in a cluster of several groups of one
-    /// namespace. Two programs that name them in another order never block each other, as they may through the extension method of
-    /// that name for an <see cref="IDistributedLockProvider"/>, which takes one after the other.
-    /// </summary>
-    /// <exception cref="TimeoutException">The wait is over; nothing is held.</exception>
+    /// <summary>Acquires several locks atomically, waiting until all of them are available.</summary>
+    /// <remarks>
+    /// Callers that list the same locks in different orders cannot deadlock. They can with the
+    /// <see cref="IDistributedLockProvider"/> extension method of the same name, which acquires the locks one at a
+    /// time.
+    /// </remarks>
+    /// <param name="names">
+    /// The names of up to 32 locks. In a cluster with several groups, they must share a namespace.
+    /// </param>
+    /// <param name="timeout">The maximum time to wait, or <see langword="null"/> to wait without limit.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases all of the locks when it is disposed.</returns>
+    /// <exception cref="TimeoutException">The wait timed out, and the caller holds nothing.</exception>
     public IDistributedSynchronizationHandle AcquireAllLocks(
         IReadOnlyList<string> names, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         All(names).Acquire(timeout, cancellationToken);
@@ -74,7 +115,15 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
         IReadOnlyList<string> names, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         All(names).AcquireAsync(timeout, cancellationToken);
 
-    /// <summary>As <see cref="AcquireAllLocks"/>, but null if the wait ends without them.</summary>
+    /// <summary>Tries to acquire several locks atomically, as described for <see cref="AcquireAllLocks"/>.</summary>
+    /// <param name="names">
+    /// The names of up to 32 locks. In a cluster with several groups, they must share a namespace.
+    /// </param>
+    /// <param name="timeout">The maximum time to wait. The default is zero, which tries once.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>
+    /// A handle that releases all of the locks when it is disposed, or <see langword="null"/> if the wait timed out.
+    /// </returns>
     public IDistributedSynchronizationHandle? TryAcquireAllLocks(
         IReadOnlyList<string> names, TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         All(names).TryAcquire(timeout, cancellationToken);
@@ -84,8 +133,17 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
         IReadOnlyList<string> names, TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         All(names).TryAcquireAsync(timeout, cancellationToken);
 
+    /// <summary>
+    /// Releases this provider's reference to the shared client, which is disposed with its last provider. A client that
+    /// was passed to the constructor is not disposed.
+    /// </summary>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _shared, null)?.DisposeAsync() ?? ValueTask.CompletedTask;
 
+    /// <summary>
+    /// Releases this provider's reference to the shared client, which is disposed with its last provider. A client that
+    /// was passed to the constructor is not disposed.
+    /// </summary>
     public void Dispose() => Interlocked.Exchange(ref _shared, null)?.Dispose();
 
     private CoordinatorLock All(IReadOnlyList<string> names)

@@ -3,7 +3,7 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>Of one name, or of several that are taken together.</summary>
+/// <summary>An exclusive lock on one name, or on several names that are acquired together.</summary>
 internal sealed class CoordinatorLock(CoordinatorClient client, string[] names) : IDistributedLock
 {
     private readonly AcquireForms<LockHandle, IDistributedSynchronizationHandle> _forms = new(

@@ -3,13 +3,17 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>From DistributedLock's interfaces back to Coordinator's own.</summary>
+/// <summary>
+/// Provides extension methods that expose Coordinator features through the DistributedLock interfaces.
+/// </summary>
 public static class DistributedLockExtensions
 {
-    /// <summary>What the handle holds, with its fencing token.</summary>
-    /// <exception cref="ArgumentException">The handle is not of a <see cref="CoordinatorDistributedSynchronizationProvider"/>.</exception>
-    /// <exception cref="ObjectDisposedException">It was released.</exception>
+    /// <summary>Gets the underlying Coordinator handle, which provides the fencing token.</summary>
+    /// <param name="handle">A handle from a <see cref="CoordinatorDistributedSynchronizationProvider"/>.</param>
+    /// <returns>The Coordinator handle.</returns>
+    /// <exception cref="ArgumentException"><paramref name="handle"/> comes from a different provider.</exception>
+    /// <exception cref="ObjectDisposedException"><paramref name="handle"/> has been released.</exception>
     public static HoldingHandle GetHolding(this IDistributedSynchronizationHandle handle) => handle is IOwner owner
         ? owner.Holding
-        : throw new ArgumentException($"A {handle?.GetType()} has no fencing token: it is not Coordinator's.", nameof(handle));
+        : throw new ArgumentException($"The handle of type {handle?.GetType()} has no fencing token because it was not created by a Coordinator provider.", nameof(handle));
 }

@@ -2,15 +2,15 @@ using Coordinator.Client;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>Whose holding can be asked for.</summary>
+/// <summary>A handle that exposes its underlying Coordinator handle.</summary>
 internal interface IOwner
 {
     HoldingHandle Holding { get; }
 }
 
 /// <summary>
-/// What a handle of DistributedLock holds until it is disposed of. One that is forgotten is released by the client, as
-/// DistributedLock promises, but not while somebody still has the holding itself.
+/// Owns the Coordinator handle behind a DistributedLock handle until it is disposed. As DistributedLock guarantees, the
+/// client releases an abandoned handle, but only when no code references the Coordinator handle either.
 /// </summary>
 internal sealed class OwnedHolding<THolding>(THolding holding) : IAsyncDisposable, IDisposable
     where THolding : HoldingHandle
@@ -18,7 +18,7 @@ internal sealed class OwnedHolding<THolding>(THolding holding) : IAsyncDisposabl
     private THolding? _holding = holding;
 
     public THolding Holding =>
-        Volatile.Read(ref _holding) ?? throw new ObjectDisposedException("The handle", "What it held was released.");
+        Volatile.Read(ref _holding) ?? throw new ObjectDisposedException("The handle", "The lock has already been released.");
 
     public void Dispose() => Take()?.Dispose();
 

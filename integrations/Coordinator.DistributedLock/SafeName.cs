@@ -5,8 +5,8 @@ using Coordinator.Contracts;
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// Coordinator's name for a text. All programs that share a lock must agree on it, so this never changes. A name that Coordinator
-/// allows stays as it is.
+/// Maps any string to a valid Coordinator name, leaving valid names unchanged. All processes that share a lock must
+/// agree on the mapping, so it must never change.
 /// </summary>
 internal static class SafeName
 {
@@ -17,7 +17,7 @@ internal static class SafeName
         ArgumentNullException.ThrowIfNull(name);
         if (ResourceName.Problem(name) is null)
             return name;
-        // Of the UTF-16 units: two texts that differ only in what is no Unicode have two names.
+        // Hash the UTF-16 code units, so that strings that differ only in invalid surrogates get different names.
         string hash = Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
         char[] readable = [.. name.Take(ReadableLength).Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-')];
         return $"{new string(readable)}-{hash}";

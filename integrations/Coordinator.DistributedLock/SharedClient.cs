@@ -3,8 +3,9 @@ using Coordinator.Client;
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// The one client of an address, for all providers that name it: a program may make a provider for each use. It ends with the last of
-/// those that are disposed of; while others are left, what they hold is theirs. Thread-safe.
+/// The reference-counted client that all providers for one address share, because an application might create a
+/// provider for each use. The client is disposed with the last provider, so the locks of other providers stay held.
+/// This class is thread-safe.
 /// </summary>
 internal sealed class SharedClient : IAsyncDisposable, IDisposable
 {
@@ -22,10 +23,10 @@ internal sealed class SharedClient : IAsyncDisposable, IDisposable
 
     public CoordinatorClient Client { get; }
 
-    /// <summary>To be disposed of once.</summary>
+    /// <summary>Returns the shared client for an endpoint. The caller must dispose the result exactly once.</summary>
     public static SharedClient Of(string endpoint)
     {
-        // Spellings of one address are one.
+        // Normalize the address, so that different spellings share one client.
         string address = Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? uri) ? uri.AbsoluteUri.TrimEnd('/') : endpoint;
         lock (Gate)
         {

@@ -1,11 +1,14 @@
 namespace Coordinator.DistributedLock;
 
-/// <summary>DistributedLock's time-outs: null is none, and what is no time-out is refused before anything is awaited.</summary>
+/// <summary>
+/// Converts DistributedLock timeouts to waits. A <see langword="null"/> timeout means no limit, and an invalid timeout
+/// is rejected synchronously.
+/// </summary>
 internal static class Timeouts
 {
     private static readonly TimeSpan Longest = TimeSpan.FromMilliseconds(int.MaxValue);
 
-    /// <summary>The cluster knows no longer wait that has an end.</summary>
+    /// <summary>The longest finite wait that the cluster supports.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromDays(1);
 
     public static TimeSpan ToWait(TimeSpan? timeout)

@@ -3,7 +3,7 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>An upgradeable read lock, or what it was upgraded to.</summary>
+/// <summary>An upgradeable read lock, which can have been upgraded to a write lock.</summary>
 internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistributedLockUpgradeableHandle, IOwner
 {
     private readonly OwnedHolding<ReaderWriterLockHandle> _owned = new(holding);
@@ -12,10 +12,11 @@ internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistr
 
     public CancellationToken HandleLostToken => _owned.Holding.LostToken;
 
-    /// <exception cref="InvalidOperationException">It is none any more.</exception>
+    /// <summary>The lock while it is still a read lock.</summary>
+    /// <exception cref="InvalidOperationException">The lock has already been upgraded.</exception>
     private ReaderWriterLockHandle ReadLock => _owned.Holding is { IsShared: true } read
         ? read
-        : throw new InvalidOperationException("It is a write lock already.");
+        : throw new InvalidOperationException("The lock has already been upgraded to a write lock.");
 
     public void UpgradeToWriteLock(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         Calls.Result(ReadLock.UpgradeAsync(Timeouts.ToWait(timeout), cancellationToken));

@@ -7,20 +7,30 @@ using Npgsql;
 
 namespace Coordinator.Fences.EntityFrameworkCore;
 
-/// <summary>Fences for what contexts save under a lock.</summary>
+/// <summary>Provides extension methods that fence the changes that Entity Framework Core saves under a lock.</summary>
 public static class FenceExtensions
 {
     /// <summary>
-    /// Makes the context assert, with each SaveChanges, the locks of the <see cref="FenceScope"/>s that it is called in. The
-    /// database needs <see cref="InstallFencesAsync"/>.
+    /// Configures a context to assert the locks of all active <see cref="FenceScope"/> instances in each
+    /// <c>SaveChanges</c> call.
     /// </summary>
+    /// <remarks>Install the fences in the database with <see cref="InstallFencesAsync"/>.</remarks>
+    /// <param name="options">The options builder of the context.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static DbContextOptionsBuilder UseFences(this DbContextOptionsBuilder options)
     {
         ArgumentNullException.ThrowIfNull(options);
         return options.AddInterceptors(FenceInterceptor.Instance);
     }
 
-    /// <inheritdoc cref="UseFences(DbContextOptionsBuilder)"/>
+    /// <summary>
+    /// Configures a context to assert the locks of all active <see cref="FenceScope"/> instances in each
+    /// <c>SaveChanges</c> call.
+    /// </summary>
+    /// <remarks>Install the fences in the database with <see cref="InstallFencesAsync"/>.</remarks>
+    /// <typeparam name="TContext">The type of the context.</typeparam>
+    /// <param name="options">The options builder of the context.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static DbContextOptionsBuilder<TContext> UseFences<TContext>(this DbContextOptionsBuilder<TContext> options)
         where TContext : DbContext
     {
@@ -28,8 +38,19 @@ public static class FenceExtensions
         return options;
     }
 
-    /// <inheritdoc cref="NpgsqlFences.InstallFencesAsync(NpgsqlDataSource, CancellationToken)"/>
-    /// <remarks>For migrations there is <see cref="NpgsqlFences.InstallScript"/>.</remarks>
+    /// <summary>
+    /// Creates the fence function and its table in the <c>coordinator</c> schema of the context's database, if they do
+    /// not exist.
+    /// </summary>
+    /// <remarks>
+    /// The method is safe to call at every startup and from several instances at once. Only the role that installs the
+    /// function can call it, until that role grants access to others. To install the fences in a migration, use
+    /// <see cref="NpgsqlFences.InstallScript"/>.
+    /// </remarks>
+    /// <param name="database">The database of the context.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
+    /// <returns>A task that represents the asynchronous operation.</returns>
+    /// <exception cref="InvalidOperationException">The context does not use Npgsql.</exception>
     public static async Task InstallFencesAsync(this DatabaseFacade database, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(database);
@@ -46,10 +67,15 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// From here to the end of the scope all contexts with <see cref="UseFences(DbContextOptionsBuilder)"/> save their changes only
-    /// if the lock is still this handle's. It counts for the calling method and what it calls, also asynchronously; in an
-    /// asynchronous iterator only up to the next <c>yield return</c>.
+    /// Begins a scope in which all contexts with <see cref="UseFences(DbContextOptionsBuilder)"/> save changes only if
+    /// the handle still holds its lock.
     /// </summary>
+    /// <remarks>
+    /// The scope applies to the calling method and the code that it calls, including asynchronous code. In an
+    /// asynchronous iterator, it applies only until the next <c>yield return</c>.
+    /// </remarks>
+    /// <param name="handle">The handle of the lock.</param>
+    /// <returns>The scope, which ends when it is disposed.</returns>
     public static FenceScope FenceSaveChanges(this HoldingHandle handle)
     {
         ArgumentNullException.ThrowIfNull(handle);
@@ -57,11 +83,18 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// From here to the end of the scope this context saves its changes only if the lock is still this handle's, whoever calls it:
-    /// for asynchronous iterators, and for asynchronous methods that begin the scope for their callers.
+    /// Begins a scope in which one context saves changes only if the handle still holds its lock, regardless of the
+    /// calling code.
     /// </summary>
+    /// <remarks>
+    /// Use this overload in asynchronous iterators, and in asynchronous methods that begin the scope on behalf of their
+    /// callers.
+    /// </remarks>
+    /// <param name="handle">The handle of the lock.</param>
+    /// <param name="context">The context to fence.</param>
+    /// <returns>The scope, which ends when it is disposed.</returns>
     /// <exception cref="InvalidOperationException">
-    /// The context is one without <see cref="UseFences(DbContextOptionsBuilder)"/>.
+    /// The context is not configured with <see cref="UseFences(DbContextOptionsBuilder)"/>.
     /// </exception>
     public static FenceScope FenceSaveChanges(this HoldingHandle handle, DbContext context)
     {
@@ -72,20 +105,26 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// All that contexts of this type save during a run of the job, wherever they come from, is saved only if the run still has its lock: of an
-    /// instance that was paused for too long nothing is. The same for startup tasks and leader services.
+    /// Fences all changes that contexts of a type save during a scheduled job, startup task or leader service.
     /// </summary>
+    /// <remarks>
+    /// Changes are saved only if the work still holds its lock, regardless of how the context was created. An instance
+    /// that was paused for too long therefore saves nothing.
+    /// </remarks>
     /// <typeparam name="TContext">
-    /// A service of the application, itself or by its factory, with <see cref="UseFences(DbContextOptionsBuilder)"/>: without, the host doesn't
-    /// start.
+    /// The type of the context. It must be registered directly or through a factory, and it must be configured with
+    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start.
     /// </typeparam>
-    /// <example><code>
+    /// <param name="work">The options of the job, task or service.</param>
+    /// <example>
+    /// <code>
     /// builder.Services.AddScheduledJob&lt;Billing&gt;("billing/nightly", job =&gt;
     /// {
     ///     job.Schedule = "0 2 * * *";
     ///     job.FenceWrites&lt;ShopDbContext&gt;();
     /// });
-    /// </code></example>
+    /// </code>
+    /// </example>
     public static void FenceWrites<TContext>(this IGuardedWorkOptions work)
         where TContext : DbContext
     {
@@ -102,7 +141,7 @@ public static class FenceExtensions
             return;
         }
         if (services.GetService(typeof(IDbContextFactory<TContext>)) is not IDbContextFactory<TContext> factory)
-            throw new InvalidOperationException($"{typeof(TContext)}, whose writes are to be fenced, is no service of this application.");
+            throw new InvalidOperationException($"The writes of {typeof(TContext)} cannot be fenced because neither the context nor its factory is registered as a service.");
         using TContext made = factory.CreateDbContext();
         RequireFences(made);
     }
@@ -111,13 +150,13 @@ public static class FenceExtensions
     {
         CoreOptionsExtension? options = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>();
         if (options?.Interceptors?.Contains(FenceInterceptor.Instance) != true)
-            throw new InvalidOperationException($"The options of {context.GetType()} are without {nameof(UseFences)}.");
+            throw new InvalidOperationException($"{context.GetType()} is not configured for fences. Call {nameof(UseFences)} on its options.");
     }
 
     internal static NpgsqlConnection ConnectionOf(DatabaseFacade database)
     {
         DbConnection connection = database.GetDbConnection();
         return connection as NpgsqlConnection
-            ?? throw new InvalidOperationException($"Fences are for PostgreSQL by way of Npgsql, and this is a {connection.GetType()}.");
+            ?? throw new InvalidOperationException($"Fences require PostgreSQL with Npgsql, but the connection is a {connection.GetType()}.");
     }
 }

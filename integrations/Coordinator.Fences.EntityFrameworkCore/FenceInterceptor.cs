@@ -11,19 +11,20 @@ using Npgsql;
 namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>
-/// Asserts a scope's locks in the transaction that saves the changes, before anything else. Invariant: no change is sent in a
-/// transaction that has not asserted them.
+/// Asserts a scope's locks at the start of the transaction that saves the changes. Invariant: no change is sent in a
+/// transaction that has not asserted the locks.
 /// </summary>
 /// <remarks>
-/// Where there is no transaction, Entity Framework Core is told to begin one, and the locks are asserted as soon as it has. So
-/// an execution strategy repeats the assertion with the rest. Beginning one here would be refused by strategies that repeat.
-/// Each command that saves is looked at once more: by then scopes may have ended or begun.
+/// If there is no transaction, the interceptor makes Entity Framework Core begin one and asserts the locks as soon as
+/// it has started. An execution strategy therefore retries the assertion together with the changes. Retrying strategies
+/// would reject a transaction that the interceptor began itself. Each save command is checked again, because scopes
+/// might have begun or ended by then.
 /// </remarks>
 internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionInterceptor, IDbCommandInterceptor
 {
     public static readonly FenceInterceptor Instance = new();
 
-    // The innermost of each context.
+    // The innermost save in progress for each context.
     private readonly ConditionalWeakTable<DbContext, FencedSave> _saves = [];
 
     public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
@@ -92,7 +93,7 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         }
         catch
         {
-            // Nobody else knows of it yet.
+            // The caller has not received the transaction yet, so dispose it here.
             result.Dispose();
             throw;
         }
@@ -160,7 +161,8 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         return Task.CompletedTask;
     }
 
-    /// <returns>Null: there are no locks to assert.</returns>
+    /// <summary>Records the start of a save.</summary>
+    /// <returns>The save, or <see langword="null"/> if there are no locks to assert.</returns>
     private FencedSave? Begin(DbContext context)
     {
         HoldingHandle[] handles = FenceScope.HandlesFor(context);
@@ -173,16 +175,17 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         context.SaveChangesFailed += EndConflict;
         if (handles.Length == 0)
             return null;
-        // A single statement would do without one.
+        // Otherwise Entity Framework Core would run a single statement without a transaction.
         context.Database.AutoTransactionBehavior = AutoTransactionBehavior.Always;
         return save;
     }
 
     /// <summary>
-    /// The save's transaction, or one that has nothing to do with it, since the save was refused before it got so far. Its lock may
-    /// have been released by then, and is passed over: should it be the save's after all, its first command is refused.
+    /// Attaches a new transaction to a save. The transaction can be unrelated if the save was rejected before it began
+    /// one, so locks that have been released since are skipped. If the transaction does belong to the save, its first
+    /// command is rejected.
     /// </summary>
-    /// <returns>What has to be asserted in it.</returns>
+    /// <returns>The locks to assert in the transaction.</returns>
     private static HoldingHandle[] Begin(DbContext context, FencedSave save, DbTransaction transaction)
     {
         save.Begin(transaction);
@@ -193,7 +196,9 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         return handles;
     }
 
-    /// <summary>Of these failures interceptors are not told.</summary>
+    /// <summary>
+    /// Ends a save after a concurrency conflict, which Entity Framework Core does not report to interceptors.
+    /// </summary>
     private void EndConflict(object? context, SaveChangesFailedEventArgs failure)
     {
         if (failure.Exception is DbUpdateConcurrencyException)
@@ -228,18 +233,20 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
             : handles;
     }
 
-    /// <summary>The context's own, or one of System.Transactions that it takes part in; null: Entity Framework Core will begin one.</summary>
+    /// <summary>
+    /// Returns the context's own transaction or its System.Transactions transaction, or <see langword="null"/> if
+    /// Entity Framework Core will begin one.
+    /// </summary>
     private static object? TransactionOf(DbContext context)
     {
-        // Another provider's has none, as the one for tests that keeps all in memory.
+        // Other providers, such as the in-memory provider, have no enlistment manager.
         ITransactionEnlistmentManager? around = context.GetService<IDbContextTransactionManager>() as ITransactionEnlistmentManager;
         return context.Database.CurrentTransaction?.GetDbTransaction()
             ?? (object?)around?.EnlistedTransaction ?? around?.CurrentAmbientTransaction;
     }
 
     private static object RequireTransaction(DbContext context) => TransactionOf(context) ?? throw new InvalidOperationException(
-        "There is no transaction to assert the lock in, so nothing was saved: its scope has begun after SaveChanges, or an interceptor "
-        + "has changed AutoTransactionBehavior meanwhile. Begin the scope before SaveChanges, or a transaction.");
+        "Nothing was saved because there is no transaction in which to assert the lock. The fence scope began after SaveChanges, or an interceptor " + "changed AutoTransactionBehavior. Begin the scope before SaveChanges, or begin a transaction.");
 
     private static void Assert(DbContext context, FencedSave? save, HoldingHandle[] handles, object transaction)
     {

@@ -4,10 +4,11 @@ using Microsoft.EntityFrameworkCore;
 
 namespace Coordinator.Fences.EntityFrameworkCore;
 
-/// <summary>
-/// Part of a program, or all that one context does, that writes under a lock; scopes may lie in one another. What was begun in a
-/// scope and outlives it stays in it: it must not write under a lock that was released.
-/// </summary>
+/// <summary>Represents a region of code, or the use of one context, whose saved changes are fenced by a lock.</summary>
+/// <remarks>
+/// Scopes can be nested. Work that starts inside a scope stays fenced after the scope ends, so that it cannot write
+/// after the lock has been released.
+/// </remarks>
 public sealed class FenceScope : IDisposable
 {
     private static readonly AsyncLocal<FenceScope[]?> Entered = new();
@@ -16,7 +17,7 @@ public sealed class FenceScope : IDisposable
     private readonly DbContext? _context;
     private readonly Type _of = typeof(DbContext);
 
-    // A pool gives a context to one user after the other.
+    // Identifies one use of the context, because a pool reuses context instances.
     private readonly DbContextId _use;
 
     internal FenceScope(HoldingHandle handle)
@@ -25,11 +26,14 @@ public sealed class FenceScope : IDisposable
         Entered.Value = [.. Entered.Value ?? [], this];
     }
 
-    /// <summary>Of what contexts of that type save.</summary>
+    /// <summary>Creates a scope that applies only to contexts of <paramref name="contextType"/>.</summary>
     internal FenceScope(HoldingHandle handle, Type contextType)
         : this(handle) => _of = contextType;
 
-    /// <summary>Of all that the context saves, whoever calls it.</summary>
+    /// <summary>
+    /// Creates a scope that applies to everything that <paramref name="context"/> saves, regardless of the calling
+    /// code.
+    /// </summary>
     internal FenceScope(HoldingHandle handle, DbContext context)
     {
         _handle = handle;
@@ -38,11 +42,13 @@ public sealed class FenceScope : IDisposable
         OfContexts.AddOrUpdate(context, [.. Of(context), this]);
     }
 
-    /// <summary>Of the scopes that the caller is in, the outermost first, and of the context's own.</summary>
+    /// <summary>
+    /// Returns the handles of the ambient scopes, outermost first, followed by those of the context's own scopes.
+    /// </summary>
     internal static HoldingHandle[] HandlesFor(DbContext context) =>
         [.. (Entered.Value ?? []).Where(scope => scope._of.IsInstanceOfType(context)).Concat(Of(context)).Select(scope => scope._handle)];
 
-    /// <summary>Ends the scope, not the lock.</summary>
+    /// <summary>Ends the scope. The lock is not released.</summary>
     public void Dispose()
     {
         if (_context is null)

@@ -4,12 +4,18 @@ using Microsoft.EntityFrameworkCore;
 namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>
-/// A SaveChanges that is under way, as far as can be told: Entity Framework Core says nothing of one that another interceptor has refused.
+/// A SaveChanges call that is presumed to be in progress. Entity Framework Core does not report a save that another
+/// interceptor has rejected.
 /// </summary>
-/// <param name="handles">Of the scopes in which it began. They may be over before it is: a method may return its task.</param>
-/// <param name="use">A pool gives a context to one user after the other.</param>
-/// <param name="behaviorBefore">Of the context, without the locks.</param>
-/// <param name="around">One of whose interceptors saves while it begins; null: none.</param>
+/// <param name="handles">
+/// The handles of the scopes in which the save began. The scopes can end before the save does if a method returns the
+/// task without awaiting it.
+/// </param>
+/// <param name="use">Identifies one use of the context, because a pool reuses context instances.</param>
+/// <param name="behaviorBefore">The context's transaction behavior before the fence changed it.</param>
+/// <param name="around">
+/// The outer save whose interceptor started this one, or <see langword="null"/> if there is none.
+/// </param>
 internal sealed class FencedSave(
     HoldingHandle[] handles, DbContextId use, AutoTransactionBehavior behaviorBefore, FencedSave? around)
 {
@@ -26,7 +32,8 @@ internal sealed class FencedSave(
 
     public bool HasAsserted(object transaction, HoldingHandle handle) => transaction.Equals(_transaction) && _asserted.Contains(handle);
 
-    /// <param name="transaction">One that has begun anew may be the same object: what it had asserted before is forgotten.</param>
+    /// <summary>Starts tracking a transaction and forgets earlier assertions.</summary>
+    /// <param name="transaction">The transaction. A new transaction can reuse the object of an earlier one.</param>
     public void Begin(object transaction) => (_transaction, _asserted) = (transaction, []);
 
     public void Asserted(HoldingHandle handle) => _asserted = [.. _asserted, handle];

@@ -4,13 +4,15 @@ using Npgsql;
 namespace Coordinator.Fences.Npgsql;
 
 /// <summary>
-/// One call of <c>coordinator.assert_fence</c> for each resource of a holding, in the order in which everybody locks them.
+/// Calls <c>coordinator.assert_fence</c> for each resource of a grant, in a fixed order so that all callers lock the
+/// rows in the same order.
 /// </summary>
 /// <remarks>
-/// Only tokens of one cluster say who came last. A database that two clusters write to has seen higher ones than the older cluster
-/// grants. And of those who hold together, the floor is that of who came first: it doesn't tell when another one's place has gone to
-/// somebody else. In both cases the holder's own cluster is asked, while the rows are locked: whoever holds it then has no successor who
-/// could have written.
+/// Tokens are not sufficient in two cases. Tokens of different clusters are not comparable, so a database that two
+/// clusters write to can have seen higher tokens than the older cluster grants. For shared holders, the floor is the
+/// earliest holder's token, which does not show that a later holder has been replaced. In both cases, the holder's own
+/// cluster is queried while the rows are locked. If the grant is still held at that point, no successor can have
+/// written.
 /// </remarks>
 internal sealed record FenceAssertion(string[] Resources, long Token, long Floor)
 {
@@ -19,16 +21,21 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
 
     private const string Savepoint = "coordinator_fence";
 
-    /// <summary>Is refused nowhere: locks the rows, and raises their floors.</summary>
+    /// <summary>A token that is never rejected. Asserting it locks the rows and raises their floors.</summary>
     private const long AnyToken = long.MaxValue;
 
-    /// <summary>Null: nobody can be asked whether it is held.</summary>
+    /// <summary>
+    /// The handle whose cluster can confirm the grant, or <see langword="null"/> if only a token is known.
+    /// </summary>
     public HoldingHandle? Holder { get; init; }
 
-    /// <summary>In seconds; null: the connection's own.</summary>
+    /// <summary>The command timeout in seconds, or <see langword="null"/> to use the connection's default.</summary>
     public int? Timeout { get; init; }
 
-    /// <exception cref="FenceRefusedException">It is not held any more: the database need not be asked.</exception>
+    /// <summary>Creates the assertion for a handle.</summary>
+    /// <exception cref="FenceRefusedException">
+    /// The handle is no longer held, so the database is not queried.
+    /// </exception>
     public static FenceAssertion Of(HoldingHandle handle)
     {
         ArgumentNullException.ThrowIfNull(handle);
@@ -37,7 +44,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
         string[] resources = handle switch
         {
             LockHandle locks => [.. locks.Names.Order(StringComparer.Ordinal)],
-            // Each kind has names of its own. No name has an empty segment, so these are nobody else's.
+            // Each kind has its own name space. Valid names have no empty segment, so these cannot collide with a
+            // lock's name.
             SemaphoreHandle => [$"semaphore//{handle.Name}"],
             LeadershipHandle => [$"election//{handle.Name}"],
             _ => [handle.Name],
@@ -45,7 +53,10 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
         return new FenceAssertion(resources, handle.FencingToken, handle.Floor) { Holder = handle };
     }
 
-    /// <param name="transaction">Null: the connection is enlisted in one of System.Transactions.</param>
+    /// <summary>Executes the assertion.</summary>
+    /// <param name="transaction">
+    /// The transaction, or <see langword="null"/> if the connection is enlisted in a System.Transactions transaction.
+    /// </param>
     public Task ExecuteAsync(NpgsqlConnection connection, NpgsqlTransaction? transaction, CancellationToken cancellationToken) =>
         ExecuteAsync(connection, transaction, isAsync: true, cancellationToken);
 
@@ -53,7 +64,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
     public void Execute(NpgsqlConnection connection, NpgsqlTransaction? transaction) =>
         ExecuteAsync(connection, transaction, isAsync: false, CancellationToken.None).GetAwaiter().GetResult();
 
-    /// <param name="isAsync">False: all is done when this returns.</param>
+    /// <summary>Executes the assertion synchronously or asynchronously.</summary>
+    /// <param name="isAsync">If <see langword="false"/>, the returned task is already complete.</param>
     private async Task ExecuteAsync(
         NpgsqlConnection connection, NpgsqlTransaction? transaction, bool isAsync, CancellationToken cancellationToken)
     {
@@ -71,7 +83,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
             }
             catch (PostgresException e) when (e.SqlState == NpgsqlFences.RefusedSqlState)
             {
-                // First without the rows: nobody else has to wait for a cluster that may be away.
+                // Query the cluster without the row locks first, so that other transactions do not wait for a cluster
+                // that might be unavailable.
                 await RunAsync(new($"ROLLBACK TO SAVEPOINT {Savepoint}"), new($"RELEASE SAVEPOINT {Savepoint}")).ConfigureAwait(false);
                 if (await IsHeldInLogAsync().ConfigureAwait(false) == true)
                 {
@@ -79,7 +92,7 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
                     if (await IsHeldInLogAsync().ConfigureAwait(false) == true)
                         return;
                 }
-                // Refused once more, and now the transaction takes nothing after it.
+                // Repeat the rejected assertion without a savepoint, so that the transaction is aborted.
                 await RunAsync(Assertion(Token)).ConfigureAwait(false);
                 throw NotHeld(Holder);
             }
@@ -104,7 +117,7 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
                 batch.ExecuteNonQuery();
         }
 
-        // Answered on the client's own threads: the caller's may be blocked.
+        // The query completes on the client's own threads, so it is safe for the caller to block.
         Task<bool?> IsHeldInLogAsync()
         {
             Task<bool?> asking = Holder.IsHeldInLogAsync(cancellationToken);
@@ -124,24 +137,30 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
         },
     };
 
-    /// <summary>Npgsql doesn't look at a command's transaction: outside of one, an assertion would be over before the writes.</summary>
+    /// <summary>
+    /// Verifies that the transaction is active on the connection. Npgsql ignores a command's transaction, and an
+    /// assertion outside a transaction would end before the writes.
+    /// </summary>
     private static void RequireOpen(NpgsqlTransaction? transaction, NpgsqlConnection connection)
     {
-        // Throws if it is committed, rolled back or disposed of.
+        // IsolationLevel throws if the transaction has been committed, rolled back or disposed.
         if (transaction?.IsolationLevel is not null && transaction.Connection != connection)
-            throw new InvalidOperationException("The transaction is another connection's.");
+            throw new InvalidOperationException("The transaction belongs to a different connection.");
     }
 
-    private static FenceRefusedException NotHeld(HoldingHandle handle) => new($"\"{handle.Name}\" is not held any more.");
+    private static FenceRefusedException NotHeld(HoldingHandle handle) => new($"\"{handle.Name}\" is no longer held.");
 
-    /// <summary>Null: it says itself what is wrong.</summary>
+    /// <summary>
+    /// Translates a PostgreSQL error into a clearer exception, or returns <see langword="null"/> if the original error
+    /// is sufficient.
+    /// </summary>
     private static Exception? Explain(PostgresException e) => e.SqlState switch
     {
         NpgsqlFences.RefusedSqlState => new FenceRefusedException(e.MessageText, e),
         PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.InvalidSchemaName => new InvalidOperationException(
-            $"The database has no fences yet: call {nameof(NpgsqlFences.InstallFencesAsync)} once.", e),
+            $"The fences are not installed in the database. Call {nameof(NpgsqlFences.InstallFencesAsync)} first.", e),
         PostgresErrorCodes.NoActiveSqlTransaction => new InvalidOperationException(
-            "The connection is in no transaction, not even in the one around it, so nothing would be guarded: see its \"Enlist\".", e),
+            "The fence cannot protect any writes because the connection is not in a transaction and is not enlisted in the ambient one. Check \"Enlist\" in the connection string.", e),
         _ => null,
     };
 }

@@ -1,6 +1,9 @@
 namespace Coordinator.Fences.Npgsql;
 
 /// <summary>
-/// The lock is lost, or another holder has been here since: nothing may be written under it, and a repeat is refused too.
+/// The exception that is thrown when a fence rejects a write because the lock is lost or a later holder has asserted
+/// it. Retrying with the same handle also fails.
 /// </summary>
+/// <param name="message">The message that describes the error.</param>
+/// <param name="innerException">The exception that caused this exception, or <see langword="null"/>.</param>
 public sealed class FenceRefusedException(string message, Exception? innerException = null) : Client.LockLostException(message, innerException);

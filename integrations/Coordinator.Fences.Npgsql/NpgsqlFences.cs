@@ -4,22 +4,34 @@ using Npgsql;
 namespace Coordinator.Fences.Npgsql;
 
 /// <summary>
-/// Fences in PostgreSQL 14 and newer: a transaction that asserts its lock's fencing token first is refused if a later holder has
-/// asserted one. Invariant: of two committed transactions that have asserted one resource, the later one's token is not below the
-/// earlier one's floor.
+/// Provides fences for PostgreSQL 14 and later. A transaction that asserts its lock's fencing token is rejected if a
+/// later holder has already asserted the lock.
 /// </summary>
+/// <remarks>
+/// If two committed transactions have asserted the same resource, the token of the later transaction is never below the
+/// floor of the earlier one.
+/// </remarks>
 public static class NpgsqlFences
 {
-    /// <summary>With which <c>coordinator.assert_fence</c> refuses a token.</summary>
+    /// <summary>The SQLSTATE code with which <c>coordinator.assert_fence</c> rejects a token.</summary>
     public const string RefusedSqlState = "LF001";
 
-    /// <summary>What <see cref="InstallFencesAsync(NpgsqlDataSource, CancellationToken)"/> executes, for migrations: one statement.</summary>
+    /// <summary>
+    /// Gets the single SQL statement that <see cref="InstallFencesAsync(NpgsqlDataSource, CancellationToken)"/>
+    /// executes, for use in migrations.
+    /// </summary>
     public static string InstallScript { get; } = ReadScript();
 
     /// <summary>
-    /// Makes the function and its table in the schema <c>coordinator</c>. Changes nothing where they are; may be called at each
-    /// start, and by several at once. Only the role that has called it first may call the function, until it grants that to others.
+    /// Creates the fence function and its table in the <c>coordinator</c> schema, if they do not exist.
     /// </summary>
+    /// <remarks>
+    /// The method is safe to call at every startup and from several instances at once. Only the role that installs the
+    /// function can call it, until that role grants access to others.
+    /// </remarks>
+    /// <param name="dataSource">The data source of the database.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public static async Task InstallFencesAsync(this NpgsqlDataSource dataSource, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(dataSource);
@@ -28,8 +40,9 @@ public static class NpgsqlFences
             await install.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc cref="InstallFencesAsync(NpgsqlDataSource, CancellationToken)"/>
-    /// <param name="connection">Open.</param>
+    /// <param name="connection">An open connection to the database.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
+    /// <inheritdoc cref="InstallFencesAsync(NpgsqlDataSource,CancellationToken)"/>
     public static async Task InstallFencesAsync(this NpgsqlConnection connection, CancellationToken cancellationToken = default)
     {
         NpgsqlCommand install = new(InstallScript, connection);
@@ -38,16 +51,28 @@ public static class NpgsqlFences
     }
 
     /// <summary>
-    /// To be called first in a transaction that writes under a lock. Until the transaction ends, others that assert the same lock
-    /// wait. A lock, a semaphore and an election of one name have fences of their own; of several locks that were acquired
-    /// together each has one.
+    /// Asserts that no later holder of a lock has written. Call this method first in each transaction that writes under
+    /// the lock.
     /// </summary>
-    /// <exception cref="FenceRefusedException">The handle is lost or released, or a later holder has been here.</exception>
-    /// <exception cref="PostgresException">
-    /// Among others, with SQLSTATE 40001: the transaction is REPEATABLE READ or SERIALIZABLE, and began before another one that
-    /// has asserted the lock ended. To be repeated, as with any row that both have written.
+    /// <remarks>
+    /// Other transactions that assert the same lock wait until this transaction ends. A lock, a semaphore and an
+    /// election with the same name have separate fences. Locks that were acquired together each have their own fence.
+    /// </remarks>
+    /// <param name="connection">The open connection.</param>
+    /// <param name="handle">The handle of the lock, semaphore or leadership.</param>
+    /// <param name="transaction">The active transaction of the connection.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
+    /// <returns>A task that completes when the fence has been asserted.</returns>
+    /// <exception cref="FenceRefusedException">
+    /// The handle is lost or released, or a later holder has asserted the fence.
     /// </exception>
-    /// <exception cref="InvalidOperationException">The transaction is over, or another connection's.</exception>
+    /// <exception cref="PostgresException">
+    /// A database error occurred. SQLSTATE 40001 means that this REPEATABLE READ or SERIALIZABLE transaction overlapped
+    /// another one that asserted the lock. Retry it like any serialization failure.
+    /// </exception>
+    /// <exception cref="InvalidOperationException">
+    /// The transaction has ended or belongs to another connection, or the fences are not installed.
+    /// </exception>
     public static Task AssertFenceAsync(
         this NpgsqlConnection connection, HoldingHandle handle, NpgsqlTransaction transaction, CancellationToken cancellationToken = default)
     {
@@ -56,10 +81,22 @@ public static class NpgsqlFences
     }
 
     /// <summary>
-    /// As the other, of a token that has come from elsewhere: with a message, say, from the process that holds the lock.
+    /// Asserts a fencing token that was received without a handle, for example in a message from the process that holds
+    /// the lock. Call this method first in the transaction.
     /// </summary>
-    /// <param name="resource">The lock's name.</param>
-    /// <param name="floor">As in <see cref="HoldingHandle.Floor"/>; of an exclusive lock and of a lease its token.</param>
+    /// <param name="connection">The open connection.</param>
+    /// <param name="resource">The name of the lock.</param>
+    /// <param name="token">The fencing token.</param>
+    /// <param name="floor">
+    /// The token floor (see <see cref="HoldingHandle.Floor"/>). For an exclusive lock or a lease, pass the token.
+    /// </param>
+    /// <param name="transaction">The active transaction of the connection.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
+    /// <returns>A task that completes when the fence has been asserted.</returns>
+    /// <exception cref="FenceRefusedException">A later holder has asserted the fence.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The transaction has ended or belongs to another connection, or the fences are not installed.
+    /// </exception>
     public static Task AssertFenceAsync(
         this NpgsqlConnection connection, string resource, long token, long floor, NpgsqlTransaction transaction,
         CancellationToken cancellationToken = default)
@@ -68,7 +105,26 @@ public static class NpgsqlFences
         return new FenceAssertion([resource], token, floor).ExecuteAsync(connection, transaction, cancellationToken);
     }
 
-    /// <inheritdoc cref="AssertFenceAsync(NpgsqlConnection, HoldingHandle, NpgsqlTransaction, CancellationToken)"/>
+    /// <summary>
+    /// Synchronously asserts that no later holder of a lock has written. Call this method first in each transaction
+    /// that writes under the lock.
+    /// </summary>
+    /// <remarks>
+    /// See <see cref="AssertFenceAsync(NpgsqlConnection, HoldingHandle, NpgsqlTransaction, CancellationToken)"/> for
+    /// details.
+    /// </remarks>
+    /// <param name="connection">The open connection.</param>
+    /// <param name="handle">The handle of the lock, semaphore or leadership.</param>
+    /// <param name="transaction">The active transaction of the connection.</param>
+    /// <exception cref="FenceRefusedException">
+    /// The handle is lost or released, or a later holder has asserted the fence.
+    /// </exception>
+    /// <exception cref="PostgresException">
+    /// A database error occurred, such as a serialization failure (SQLSTATE 40001).
+    /// </exception>
+    /// <exception cref="InvalidOperationException">
+    /// The transaction has ended or belongs to another connection, or the fences are not installed.
+    /// </exception>
     public static void AssertFence(this NpgsqlConnection connection, HoldingHandle handle, NpgsqlTransaction transaction)
     {
         ArgumentNullException.ThrowIfNull(transaction);

@@ -1,6 +1,8 @@
 namespace Aspire.Hosting.ApplicationModel;
 
-/// <summary>A silo with a PostgreSQL of its own, in a container.</summary>
+/// <summary>Represents a Coordinator server that runs in a container with its own PostgreSQL.</summary>
+/// <param name="name">The name of the resource.</param>
+/// <param name="token">The parameter that contains the operator token.</param>
 public sealed class CoordinatorResource(string name, ParameterResource token) : ContainerResource(name), ICoordinatorResource
 {
     /// <inheritdoc />

@@ -2,18 +2,28 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace Aspire.Hosting;
 
-/// <summary>Adds Coordinator to an application, and gives the application's projects what they need to call it.</summary>
+/// <summary>
+/// Provides extension methods that add Coordinator to an Aspire application and connect projects to it.
+/// </summary>
 public static class CoordinatorResourceBuilderExtensions
 {
     private const string Image = "coordinator";
     private const string DataFolder = "/data";
 
-    /// <summary>
-    /// Adds a silo in a container, by default of the local image <c>coordinator:latest</c>, which <c>docker build -t coordinator .</c>
-    /// makes in Coordinator's repository. <c>WithImage</c>, <c>WithImageTag</c> and <c>WithImageRegistry</c> name another one.
-    /// </summary>
-    /// <param name="port">Where this machine reaches it; null: any free port.</param>
-    /// <param name="token">The operator's token, 20 characters or more; null: one is made, and kept with the application's user secrets.</param>
+    /// <summary>Adds a Coordinator server that runs in a container.</summary>
+    /// <remarks>
+    /// The default image is the local image <c>coordinator:latest</c>, which you build with <c>docker build -t
+    /// coordinator .</c> in the Coordinator repository. Use <c>WithImage</c>, <c>WithImageTag</c> and
+    /// <c>WithImageRegistry</c> to select another image.
+    /// </remarks>
+    /// <param name="builder">The application builder.</param>
+    /// <param name="name">The name of the resource.</param>
+    /// <param name="port">The host port, or <see langword="null"/> to use any free port.</param>
+    /// <param name="token">
+    /// The operator token, which must have at least 20 characters. If <see langword="null"/>, a token is generated and
+    /// stored in the application's user secrets.
+    /// </param>
+    /// <returns>The builder of the new resource.</returns>
     public static IResourceBuilder<CoordinatorResource> AddCoordinator(
         this IDistributedApplicationBuilder builder, [ResourceName] string name, int? port = null, IResourceBuilder<ParameterResource>? token = null)
     {
@@ -22,18 +32,30 @@ public static class CoordinatorResourceBuilderExtensions
             .WithImage(Image, "latest")
             .WithHttpEndpoint(port, targetPort: 8080, ICoordinatorResource.EndpointName)
             .WithEnvironment("Coordinator__Listen", "http://*:8080")
-            // The container's port is published to this machine alone, and other containers call it by its name.
+            // The container's port is published only to the local machine, and other containers reach it by name.
             .WithEnvironment("Coordinator__AllowInsecure", "true")
             .AsSilo();
     }
 
     /// <summary>
-    /// Adds a silo that runs without a container: for machines that have .NET and PostgreSQL 14 or newer, and no image.
+    /// Adds a Coordinator server that runs as a local process. The machine needs .NET and PostgreSQL 14 or later, but
+    /// no container image.
     /// </summary>
+    /// <param name="builder">The application builder.</param>
+    /// <param name="name">The name of the resource.</param>
     /// <param name="program">
-    /// Coordinator.Silo.dll, the project Coordinator.Silo.csproj, or a published executable; relative to the application's folder.
+    /// The path of Coordinator.Silo.dll, Coordinator.Silo.csproj or a published executable, relative to the AppHost
+    /// directory.
     /// </param>
-    /// <param name="dataFolder">What is kept, kept here; null: in the folder <c>obj</c> of the application.</param>
+    /// <param name="dataFolder">
+    /// The data directory, or <see langword="null"/> to use a directory under the AppHost's <c>obj</c> directory.
+    /// </param>
+    /// <param name="port">The host port, or <see langword="null"/> to use any free port.</param>
+    /// <param name="token">
+    /// The operator token, which must have at least 20 characters. If <see langword="null"/>, a token is generated and
+    /// stored in the application's user secrets.
+    /// </param>
+    /// <returns>The builder of the new resource.</returns>
     public static IResourceBuilder<CoordinatorProgramResource> AddCoordinatorProgram(
         this IDistributedApplicationBuilder builder, [ResourceName] string name, string program, string? dataFolder = null,
         int? port = null, IResourceBuilder<ParameterResource>? token = null)
@@ -58,15 +80,22 @@ public static class CoordinatorResourceBuilderExtensions
         return silo.WithEnvironment("Coordinator__Listen", ReferenceExpression.Create($"http://127.0.0.1:{listening}"));
     }
 
-    /// <summary>Keeps what is stored in a volume, which outlives the container.</summary>
-    /// <param name="name">Null: a name is made of the application's and the resource's.</param>
+    /// <summary>Stores the server's data in a named volume that outlives the container.</summary>
+    /// <param name="builder">The resource builder.</param>
+    /// <param name="name">
+    /// The name of the volume, or <see langword="null"/> to generate one from the application and resource names.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IResourceBuilder<CoordinatorResource> WithDataVolume(this IResourceBuilder<CoordinatorResource> builder, string? name = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder.WithVolume(name ?? VolumeNameGenerator.Generate(builder, "data"), DataFolder);
     }
 
-    /// <summary>Keeps what is stored in a folder of this machine.</summary>
+    /// <summary>Stores the server's data in a directory on the host.</summary>
+    /// <param name="builder">The resource builder.</param>
+    /// <param name="source">The directory on the host.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IResourceBuilder<CoordinatorResource> WithDataBindMount(this IResourceBuilder<CoordinatorResource> builder, string source)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -74,10 +103,16 @@ public static class CoordinatorResourceBuilderExtensions
     }
 
     /// <summary>
-    /// Gives a project the cluster's address and token, as settings that the packages Coordinator.Hosting and
-    /// Coordinator.Configuration read.
+    /// Passes the cluster's address and token to a resource, as the settings that the Coordinator.Hosting and
+    /// Coordinator.Configuration packages read.
     /// </summary>
-    /// <param name="section">The section of the project's configuration that they are in: one for each cluster.</param>
+    /// <typeparam name="T">The type of the resource that uses Coordinator.</typeparam>
+    /// <param name="builder">The builder of that resource.</param>
+    /// <param name="coordinator">The Coordinator resource.</param>
+    /// <param name="section">
+    /// The configuration section for the settings. Use a different section for each cluster.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IResourceBuilder<T> WithReference<T>(
         this IResourceBuilder<T> builder, IResourceBuilder<ICoordinatorResource> coordinator, string section = "Coordinator")
         where T : IResourceWithEnvironment
@@ -92,7 +127,7 @@ public static class CoordinatorResourceBuilderExtensions
             .WithReferenceRelationship(coordinator);
     }
 
-    /// <summary>What a silo is told wherever it runs.</summary>
+    /// <summary>Applies the server settings that are common to containers and local processes.</summary>
     private static IResourceBuilder<T> AsSilo<T>(this IResourceBuilder<T> builder)
         where T : ICoordinatorResource, IResourceWithArgs
     {
@@ -100,13 +135,14 @@ public static class CoordinatorResourceBuilderExtensions
             .WithEnvironment("Coordinator__RequireAuthentication", "true")
             .WithEnvironment(context => context.EnvironmentVariables["Coordinator__AllowedHosts"] = string.Join(',', HostsOf(builder.Resource)))
             .WithEnvironment(context => context.EnvironmentVariables["Coordinator__OperatorToken"] = builder.Resource.Token)
-            // It is the only silo: no other one has to reach it.
+            // This is the only silo, so no other silo needs to reach it.
             .WithEnvironment("Coordinator__Orleans__Endpoint", "127.0.0.1")
             .WithEnvironment("Coordinator__Orleans__Tls", "None")
             .WithHttpHealthCheck("/health/ready", endpointName: ICoordinatorResource.EndpointName);
 #pragma warning disable ASPIRECERTIFICATES001 // Aspire may still change how certificates are given; nothing of it shows here.
         return builder
-            // Only this machine reaches it. WithHttpsCertificate and WithHttpsDeveloperCertificate encrypt it.
+            // Only the local machine can reach the server. Use WithHttpsCertificate or WithHttpsDeveloperCertificate to
+            // enable TLS.
             .WithoutHttpsCertificate()
             .WithHttpsCertificateConfiguration(certificate =>
             {
@@ -121,14 +157,14 @@ public static class CoordinatorResourceBuilderExtensions
 #pragma warning restore ASPIRECERTIFICATES001
     }
 
-    /// <summary>By which names Aspire sends callers there, besides localhost.</summary>
+    /// <summary>Returns the host names other than localhost under which Aspire routes callers to the server.</summary>
     private static IEnumerable<string> HostsOf(IResource silo) =>
     [
-        // Of a container, to other containers.
+        // The names under which other containers reach a container.
         silo.Name, $"{silo.Name}.dev.internal", .. silo.Annotations.OfType<ContainerNetworkAliasAnnotation>().Select(other => other.Alias),
-        // Of this machine, to containers: through Aspire's tunnel, or as Docker and Podman call it.
+        // The names under which containers reach the host, through Aspire's tunnel, Docker or Podman.
         KnownHostNames.DefaultContainerTunnelHostName, KnownHostNames.DockerDesktopHostBridge, "host.containers.internal",
-        // In the links of the dashboard.
+        // The names in the dashboard's links.
         "*.dev.localhost",
     ];
 

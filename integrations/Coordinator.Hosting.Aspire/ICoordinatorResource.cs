@@ -1,16 +1,19 @@
 namespace Aspire.Hosting.ApplicationModel;
 
 /// <summary>
-/// A Coordinator silo of the application, in a container or as a program. It is no resource with a connection string: that
-/// would be named like the PostgreSQL which a silo or an application may have.
+/// Represents a Coordinator server in an Aspire application, either in a container or as a local process.
 /// </summary>
+/// <remarks>
+/// The resource has no connection string, because its name could conflict with the connection string of the server's or
+/// the application's PostgreSQL database.
+/// </remarks>
 public interface ICoordinatorResource : IResourceWithEndpoints, IResourceWithEnvironment, IResourceWithWaitSupport
 {
     internal const string EndpointName = "http";
 
-    /// <summary>Where clients call it.</summary>
+    /// <summary>Gets the endpoint that clients connect to.</summary>
     EndpointReference Endpoint => new(this, EndpointName);
 
-    /// <summary>The operator's token: whoever has it may do everything.</summary>
+    /// <summary>Gets the parameter that contains the operator token, which grants all permissions.</summary>
     ParameterResource Token { get; }
 }

@@ -8,23 +8,32 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Makes <see cref="CoordinatorClient"/> a service: one for the process, with the application's logging, whose options are
-/// checked when the host starts, and which ends with the host.
+/// Provides extension methods that register a <see cref="CoordinatorClient"/> as a singleton service.
 /// </summary>
+/// <remarks>
+/// The client uses the application's logging, its options are validated at host startup, and it is disposed with the
+/// host.
+/// </remarks>
 public static class CoordinatorServiceCollectionExtensions
 {
-    /// <summary>The client that services get without a key.</summary>
-    /// <param name="configure">Null: as its options are by default.</param>
+    /// <summary>Registers the default <see cref="CoordinatorClient"/>.</summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="configure">A callback that sets the options, or <see langword="null"/> to use the defaults.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
     public static IServiceCollection AddCoordinatorClient(
         this IServiceCollection services, Action<CoordinatorClientOptions>? configure = null) =>
         Add(services, null, null, configure);
 
-    /// <summary>The client that services get without a key, as a section of the configuration says.</summary>
+    /// <summary>
+    /// Registers the default <see cref="CoordinatorClient"/> with options from a configuration section.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
     /// <param name="section">
-    /// It has each option of <see cref="CoordinatorClientOptions"/> by its name. Anything else in it is refused, as it is most
-    /// likely a misspelt option.
+    /// The section that contains the <see cref="CoordinatorClientOptions"/> by property name. Unknown keys are
+    /// rejected, because they are usually misspelled options.
     /// </param>
-    /// <param name="configure">Applied after the section.</param>
+    /// <param name="configure">An optional callback that runs after the section has been applied.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
     public static IServiceCollection AddCoordinatorClient(
         this IServiceCollection services, IConfigurationSection section, Action<CoordinatorClientOptions>? configure = null)
     {
@@ -32,8 +41,14 @@ public static class CoordinatorServiceCollectionExtensions
         return Add(services, null, section, configure);
     }
 
-    /// <summary>The client of one of several clusters, for services that ask for <paramref name="key"/>.</summary>
-    /// <inheritdoc cref="AddCoordinatorClient(IServiceCollection, Action{CoordinatorClientOptions})"/>
+    /// <summary>
+    /// Registers a <see cref="CoordinatorClient"/> as a keyed service, for an application that uses several clusters.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="key">The service key.</param>
+    /// <param name="configure">A callback that sets the options, or <see langword="null"/> to use the defaults.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is <see langword="null"/> or empty.</exception>
     public static IServiceCollection AddKeyedCoordinatorClient(
         this IServiceCollection services, string key, Action<CoordinatorClientOptions>? configure = null)
     {
@@ -41,8 +56,19 @@ public static class CoordinatorServiceCollectionExtensions
         return Add(services, key, null, configure);
     }
 
-    /// <summary>The client of one of several clusters, for services that ask for <paramref name="key"/>.</summary>
-    /// <inheritdoc cref="AddCoordinatorClient(IServiceCollection, IConfigurationSection, Action{CoordinatorClientOptions})"/>
+    /// <summary>
+    /// Registers a <see cref="CoordinatorClient"/> as a keyed service with options from a configuration section, for an
+    /// application that uses several clusters.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="key">The service key.</param>
+    /// <param name="section">
+    /// The section that contains the <see cref="CoordinatorClientOptions"/> by property name. Unknown keys are
+    /// rejected, because they are usually misspelled options.
+    /// </param>
+    /// <param name="configure">An optional callback that runs after the section has been applied.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException"><paramref name="key"/> is <see langword="null"/> or empty.</exception>
     public static IServiceCollection AddKeyedCoordinatorClient(
         this IServiceCollection services, string key, IConfigurationSection section,
         Action<CoordinatorClientOptions>? configure = null)
@@ -52,12 +78,15 @@ public static class CoordinatorServiceCollectionExtensions
         return Add(services, key, section, configure);
     }
 
-    /// <exception cref="InvalidOperationException">There is none. The message says what to write.</exception>
+    /// <summary>Resolves the default or keyed client.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The client is not registered. The message explains how to register it.
+    /// </exception>
     internal static CoordinatorClient GetCoordinatorClient(this IServiceProvider services, string? key) => key is null
         ? services.GetService<CoordinatorClient>() ?? throw new InvalidOperationException(
-            "There is no CoordinatorClient among the services: call builder.AddCoordinator, or builder.Services.AddCoordinatorClient.")
+            "No CoordinatorClient is registered. Call builder.AddCoordinator or builder.Services.AddCoordinatorClient.")
         : services.GetKeyedService<CoordinatorClient>(key) ?? throw new InvalidOperationException(
-            $"There is no CoordinatorClient with the key \"{key}\": add it with AddKeyedCoordinatorClient, or correct ClientKey.");
+            $"No CoordinatorClient is registered with the key \"{key}\". Call AddKeyedCoordinatorClient, or correct ClientKey.");
 
     private static IServiceCollection Add(
         IServiceCollection services, string? key, IConfigurationSection? section, Action<CoordinatorClientOptions>? configure)
@@ -71,7 +100,7 @@ public static class CoordinatorServiceCollectionExtensions
             options.Configure(configure);
         options.PostConfigure<ILoggerFactory>((read, loggers) => read.LoggerFactory ??= loggers);
         services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidation(name, section?.Path));
-        // The one of the application's own silo gives way.
+        // An explicit registration replaces the client that the application's own silo registered.
         if (key is null && services.Any(service => service.ServiceType == typeof(ClientOfSilo)))
             services.RemoveAll<ClientOfSilo>().RemoveAll<CoordinatorClient>();
         if (key is null)

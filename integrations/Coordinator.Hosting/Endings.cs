@@ -2,11 +2,12 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>How work ends that was told to.</summary>
+/// <summary>Classifies the exceptions of work that was requested to stop.</summary>
 internal static class Endings
 {
     /// <summary>
-    /// It has heard of its end: by its token, which some libraries wrap into exceptions of their own, or by a guard that refuses its token.
+    /// Returns whether an exception is the expected reaction to a stop request or a lost lock. That is a cancellation,
+    /// which some libraries wrap in their own exceptions, or a fence that rejected the token.
     /// </summary>
     public static bool IsOrderly(Exception e) => e is OperationCanceledException or LockLostException
         || (e is AggregateException several ? several.InnerExceptions.All(IsOrderly) : e.InnerException is { } inner && IsOrderly(inner));

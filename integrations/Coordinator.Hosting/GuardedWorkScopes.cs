@@ -3,7 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Hosting;
 
-/// <summary>What is to be begun with each run of some work, and ended with it.</summary>
+/// <summary>The scopes that begin before each execution of guarded work and end after it.</summary>
 internal sealed class GuardedWorkScopes
 {
     private readonly List<(Func<IServiceProvider, HoldingHandle, IDisposable> Begin, Action<IServiceProvider>? Check)> _scopes = [];
@@ -14,7 +14,8 @@ internal sealed class GuardedWorkScopes
         _scopes.Add((begin, check));
     }
 
-    /// <exception cref="InvalidOperationException">The application isn't set up for them.</exception>
+    /// <summary>Runs the registered startup checks.</summary>
+    /// <exception cref="InvalidOperationException">The application is not configured for one of the scopes.</exception>
     public void Check(IServiceScopeFactory scopes)
     {
         if (!_scopes.Exists(scope => scope.Check is not null))
@@ -24,7 +25,9 @@ internal sealed class GuardedWorkScopes
             check?.Invoke(services.ServiceProvider);
     }
 
-    /// <summary>Not asynchronous: a scope may count for whatever its caller calls from here on.</summary>
+    /// <summary>
+    /// Begins all scopes. The method is synchronous so that ambient state that a scope sets flows to the caller.
+    /// </summary>
     public IDisposable Begin(IServiceProvider services, HoldingHandle held)
     {
         Begun begun = new();

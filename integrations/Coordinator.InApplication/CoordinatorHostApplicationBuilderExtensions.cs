@@ -9,17 +9,33 @@ using Npgsql;
 
 namespace Microsoft.Extensions.Hosting;
 
-/// <summary>Locks, leader election and settings in an application's own instances.</summary>
+/// <summary>
+/// Provides extension methods that host locks, leader election and settings inside an application's own instances.
+/// </summary>
 public static class CoordinatorHostApplicationBuilderExtensions
 {
-    private const string NoDataSource = "There is no data source.";
+    private const string NoDataSource = "No data source was provided to AddCoordinator.";
 
     /// <summary>
-    /// Makes <see cref="CoordinatorClient"/> a service, with nothing to run beside the application: its instances find each other by
-    /// their PostgreSQL database, and keep there who holds what. The same line is in all of them.
+    /// Hosts Coordinator inside the application and registers <see cref="CoordinatorClient"/> as a service.
     /// </summary>
-    /// <param name="connectionName">The name of a connection string: of <c>ConnectionStrings</c> in the configuration.</param>
-    /// <param name="configure">Null: as the options are by default.</param>
+    /// <remarks>
+    /// No separate server is needed. The application's instances find each other through their PostgreSQL database and
+    /// store their state in it. Make the same call in every instance. If the connection string is missing, the
+    /// application fails to start.
+    /// </remarks>
+    /// <param name="builder">The host application builder.</param>
+    /// <param name="connectionName">
+    /// The name of a connection string in the <c>ConnectionStrings</c> section of the configuration.
+    /// </param>
+    /// <param name="configure">
+    /// A delegate that configures the options, or <see langword="null"/> to use the defaults.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="connectionName"/> is <see langword="null"/>, empty or white space.
+    /// </exception>
+    /// <exception cref="InvalidOperationException"><c>AddCoordinator</c> has already been called.</exception>
     public static IHostApplicationBuilder AddCoordinator(
         this IHostApplicationBuilder builder, string connectionName, Action<InstanceOptions>? configure = null)
     {
@@ -32,15 +48,28 @@ public static class CoordinatorHostApplicationBuilderExtensions
                 options.ReadAgain = () => configuration.GetConnectionString(connectionName);
             },
             configure,
-            $"There is no connection string named \"{connectionName}\": set ConnectionStrings:{connectionName} in appsettings.json, or "
-            + $"ConnectionStrings__{connectionName} in the environment.");
+            $"The connection string \"{connectionName}\" was not found. Set ConnectionStrings:{connectionName} in appsettings.json, or ConnectionStrings__{connectionName} in the environment.");
     }
 
-    /// <inheritdoc cref="AddCoordinator(IHostApplicationBuilder, string, Action{InstanceOptions})"/>
-    /// <param name="dataSource">
-    /// The application's own, with all that it logs in with: passwords that are renewed, certificates, several hosts of one replicated server.
-    /// Connections are made beside its pool, so that neither can use up the other's.
+    /// <summary>
+    /// Hosts Coordinator inside the application, using the application's data source, and registers
+    /// <see cref="CoordinatorClient"/> as a service.
+    /// </summary>
+    /// <remarks>
+    /// Coordinator connects with the data source's settings, including rotating passwords, certificates and multiple
+    /// hosts of one replicated server. Its connections are separate from the data source's pool, so neither can exhaust
+    /// the other.
+    /// </remarks>
+    /// <param name="builder">The host application builder.</param>
+    /// <param name="dataSource">The application's data source.</param>
+    /// <param name="configure">
+    /// A delegate that configures the options, or <see langword="null"/> to use the defaults.
     /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException">
+    /// <paramref name="builder"/> or <paramref name="dataSource"/> is <see langword="null"/>.
+    /// </exception>
+    /// <exception cref="InvalidOperationException"><c>AddCoordinator</c> has already been called.</exception>
     public static IHostApplicationBuilder AddCoordinator(
         this IHostApplicationBuilder builder, NpgsqlDataSource dataSource, Action<InstanceOptions>? configure = null)
     {
@@ -48,8 +77,25 @@ public static class CoordinatorHostApplicationBuilderExtensions
         return Add(builder, (options, _, _) => options.DataSource = dataSource, configure, NoDataSource);
     }
 
-    /// <inheritdoc cref="AddCoordinator(IHostApplicationBuilder, NpgsqlDataSource, Action{InstanceOptions})"/>
-    /// <param name="dataSource">Finds it among the application's services, such as with <c>GetRequiredService</c>.</param>
+    /// <summary>
+    /// Hosts Coordinator inside the application, using a data source from its services, and registers
+    /// <see cref="CoordinatorClient"/> as a service.
+    /// </summary>
+    /// <remarks>
+    /// With this overload, settings cannot be loaded from Coordinator before the application's services are built.
+    /// </remarks>
+    /// <param name="builder">The host application builder.</param>
+    /// <param name="dataSource">
+    /// A delegate that resolves the application's data source, for example with <c>GetRequiredService</c>.
+    /// </param>
+    /// <param name="configure">
+    /// A delegate that configures the options, or <see langword="null"/> to use the defaults.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException">
+    /// <paramref name="builder"/> or <paramref name="dataSource"/> is <see langword="null"/>.
+    /// </exception>
+    /// <exception cref="InvalidOperationException"><c>AddCoordinator</c> has already been called.</exception>
     public static IHostApplicationBuilder AddCoordinator(
         this IHostApplicationBuilder builder, Func<IServiceProvider, NpgsqlDataSource> dataSource, Action<InstanceOptions>? configure = null)
     {
@@ -57,7 +103,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
         return Add(
             builder,
             (options, _, services) => options.DataSource = dataSource(services ?? throw new InvalidOperationException(
-                "The settings are read before there are services: give AddCoordinator the data source itself, or the name of a connection string.")),
+                "The data source cannot be resolved from services, because settings are loaded before the services are built. Pass AddCoordinator the data source itself or the name of a connection string.")),
             configure, NoDataSource);
     }
 
@@ -66,13 +112,13 @@ public static class CoordinatorHostApplicationBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         if (builder.Services.Any(service => service.ServiceType == typeof(InstanceSilo)))
-            throw new InvalidOperationException("AddCoordinator has been called already: an application takes part in one cluster.");
+            throw new InvalidOperationException("AddCoordinator has already been called. An application can join only one cluster.");
         builder.Services.AddOptions<InstanceOptions>()
             .Configure<IServiceProvider>((options, services) =>
             {
                 IConfiguration configuration = services.GetRequiredService<IConfiguration>();
                 connect(options, configuration, services);
-                // For one start, without a change of the program.
+                // Read from the configuration, so that an operator can enable it for one start without a code change.
                 options.TrustStorage = configuration.GetValue("Coordinator:TrustStorage", false);
                 configure?.Invoke(options);
             })
@@ -89,9 +135,9 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton<KnownOutage>();
         builder.Services.AddSingleton<InstanceSilo>();
-        // The first to start, and the last to stop: others may need locks to start.
+        // Start first and stop last, because other hosted services may need locks to start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(services => services.GetRequiredService<InstanceSilo>()));
-        // For MapCoordinator. By which names the application is called, it says itself.
+        // These services are for MapCoordinator, which accepts the application's own AllowedHosts.
         builder.Services.AddInterfaceServices().Configure<IConfiguration>((options, configuration) => options.AllowedHosts =
             configuration["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts
                 ? hosts : ["*"]);

@@ -6,12 +6,15 @@ using Npgsql;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Where other instances reach this one: at the address from which it reaches the database, since they all reach that. With the
-/// database on the same machine this is the loopback address.
+/// Determines the address at which other instances reach this instance. It is the local address of the route to the
+/// database, which all instances can reach. With a local database, it is the loopback address.
 /// </summary>
 internal static class InstanceAddress
 {
-    /// <exception cref="SocketException">The database's name is not known, or no network leads there.</exception>
+    /// <summary>Returns the local address of the route to the database.</summary>
+    /// <exception cref="SocketException">
+    /// The database's host name cannot be resolved, or there is no route to it.
+    /// </exception>
     public static async Task<IPAddress> TowardsAsync(string connectionString, CancellationToken cancellationToken)
     {
         NpgsqlConnectionStringBuilder database = ConnectionStringReader.Read(connectionString);
@@ -24,7 +27,7 @@ internal static class InstanceAddress
             }
             catch (SocketException)
             {
-                // One of several that is gone: the next one.
+                // This host is unavailable, so try the next.
             }
         }
         return await TowardsAsync(hosts[^1], database.Port, cancellationToken);
@@ -32,7 +35,7 @@ internal static class InstanceAddress
 
     private static async Task<IPAddress> TowardsAsync(string host, int port, CancellationToken cancellationToken)
     {
-        // A folder with a socket.
+        // The host is a Unix domain socket.
         if (host.StartsWith('/') || host.StartsWith('@'))
             return IPAddress.Loopback;
         if (IPEndPoint.TryParse(host, out IPEndPoint? named) && named.Port > 0)
@@ -41,7 +44,7 @@ internal static class InstanceAddress
             (host, port) = (name, given);
         foreach (IPAddress address in await Dns.GetHostAddressesAsync(host, cancellationToken))
         {
-            // Nothing is sent: the kernel only chooses the way.
+            // Connecting a UDP socket sends nothing and only selects the route.
             using Socket way = new(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
             try
             {
@@ -50,7 +53,7 @@ internal static class InstanceAddress
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.NetworkUnreachable or SocketError.HostUnreachable or SocketError.AddressNotAvailable)
             {
-                // An IPv6 address where there is no such network: the next one.
+                // There is no route, for example to an IPv6 address without an IPv6 network. Try the next address.
             }
         }
         throw new SocketException((int)SocketError.NetworkUnreachable);

@@ -4,38 +4,42 @@ using Npgsql;
 
 namespace Coordinator.InApplication;
 
-/// <summary>The application's database. Invariant: each connection there logs in as those of the data source do at that time.</summary>
-/// <param name="ConnectionString">Without a password that is renewed.</param>
-/// <param name="DataSource">The application's; where there is none, one that nobody takes a connection of.</param>
+/// <summary>The application's database. Every connection uses the data source's current credentials.</summary>
+/// <param name="ConnectionString">The connection string, without a rotating password.</param>
+/// <param name="DataSource">The application's data source, or a placeholder that only provides credentials.</param>
 internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
 {
     private const int MessageSeconds = 10;
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
 
-    /// <exception cref="DatabaseRefusedException">The connection string cannot be read.</exception>
+    /// <summary>Creates the database from the options.</summary>
+    /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
     public static InstanceDatabase Of(InstanceOptions options)
     {
-        // Also of a postgres:// address.
+        // The reader also accepts a postgres:// URL.
         string connectionString = ConnectionStringReader.Read(options.DataSource?.ConnectionString ?? options.ConnectionString).ConnectionString;
         return new InstanceDatabase(connectionString, options.DataSource ?? Source(connectionString, options));
     }
 
-    /// <summary>What has to be changed, where PostgreSQL's own words don't say it.</summary>
+    /// <summary>
+    /// Adds instructions to an exception whose PostgreSQL message does not say how to fix the problem.
+    /// </summary>
     public Exception Explain(Exception fault) => fault switch
     {
         PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } refused => new DatabaseRefusedException(
-            $"{refused.MessageText}: the application's user makes two schemas in its database at the first start. Have somebody run there who may: {Schemas()}", fault),
+            $"{refused.MessageText}. Coordinator creates two schemas in the application's database at the first start. Ask a database administrator to run: {Schemas()}", fault),
         PostgresException { SqlState: PostgresErrorCodes.ProtocolViolation } refused when refused.MessageText.Contains("startup parameter", StringComparison.Ordinal) =>
             new DatabaseRefusedException(
-                $"A pooler answers in the place of PostgreSQL, as PgBouncer does: connect to the server directly. It says: {refused.MessageText}.", fault),
+                $"The connection goes through a pooler such as PgBouncer. Connect directly to PostgreSQL instead. The pooler reported: {refused.MessageText}.", fault),
         _ => fault,
     };
 
-    /// <summary>The server knows no such database: nothing is in it yet.</summary>
+    /// <summary>Returns whether the exception means that the database does not exist.</summary>
     public static bool IsMissing(Exception fault) =>
         fault is PostgresException { SqlState: PostgresErrorCodes.InvalidCatalogName } || (fault.InnerException is { } inner && IsMissing(inner));
 
-    /// <returns>Why it cannot be reached now; null: it is.</returns>
+    /// <summary>Tests the connection.</summary>
+    /// <returns>The error message, or null if the database is reachable.</returns>
     public async Task<string?> FindFaultAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -48,12 +52,17 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            return limit.IsCancellationRequested ? $"The database has not answered for {AnswerMax.TotalSeconds} s" : e.Message;
+            return limit.IsCancellationRequested ? $"The database did not respond within {AnswerMax.TotalSeconds} s" : e.Message;
         }
     }
 
-    /// <summary>Makes the database, as of a fresh checkout: the migration that would make it may need a lock first.</summary>
-    /// <exception cref="DatabaseRefusedException">Its user may not. The message says what has to be run.</exception>
+    /// <summary>
+    /// Creates the database, as needed in a fresh checkout, because the migration that would create it may need a lock
+    /// first.
+    /// </summary>
+    /// <exception cref="DatabaseRefusedException">
+    /// The user is not allowed to create it. The message contains the statement to run.
+    /// </exception>
     public async Task CreateAsync(CancellationToken cancellationToken)
     {
         NpgsqlConnectionStringBuilder server = new(ConnectionString) { Pooling = false, Multiplexing = false };
@@ -67,12 +76,12 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         }
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.DuplicateDatabase or PostgresErrorCodes.UniqueViolation)
         {
-            // Another instance was first.
+            // Another instance created it first.
         }
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.InsufficientPrivilege or PostgresErrorCodes.InvalidCatalogName)
         {
             throw new DatabaseRefusedException(
-                $"There is no database {name}, and the application's user may not make it. Have somebody run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
+                $"The database {name} does not exist, and the application's user is not allowed to create it. Ask a database administrator to run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
         }
     }
 
@@ -82,7 +91,9 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         return $"CREATE SCHEMA coordinator AUTHORIZATION {user}; CREATE SCHEMA coordinator_orleans AUTHORIZATION {user};";
     }
 
-    /// <summary>Each new connection logs in with the password that the configuration has then.</summary>
+    /// <summary>
+    /// Creates a data source that reads the current password from the configuration for each new connection.
+    /// </summary>
     private static NpgsqlDataSource Source(string connectionString, InstanceOptions options)
     {
         NpgsqlDataSourceBuilder builder = new(connectionString);
@@ -94,10 +105,13 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         return builder.Build();
     }
 
-    /// <summary>The tables of the instances' cluster, for a few looks: no connection is kept.</summary>
+    /// <summary>Opens an unpooled data source for occasional queries on the cluster's membership tables.</summary>
     public NpgsqlDataSource OpenTables() => OrleansTables.UnpooledSource(ConnectionString, DataSource);
 
-    /// <summary>The same for what instances say to each other there. What is lost with the server was lost on the way, so no commit waits for its disk.</summary>
+    /// <summary>
+    /// Opens an unpooled data source for messages between instances. Commits do not wait for the disk, because a
+    /// message lost in a crash is equivalent to one lost in transit.
+    /// </summary>
     public NpgsqlDataSource OpenMessages()
     {
         NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(new PeerDatabaseOptions { ConnectionString = ConnectionString, DataSource = DataSource }))

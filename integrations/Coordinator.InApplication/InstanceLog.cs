@@ -2,34 +2,34 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
 
-/// <summary>Every message of an instance. Invariant: an event id keeps its meaning; 4500 to 4549 are theirs.</summary>
+/// <summary>Log messages of an instance, with stable event ids 4500 to 4549.</summary>
 internal static partial class InstanceLog
 {
     public const string Category = "Coordinator";
 
-    [LoggerMessage(4500, LogLevel.Information, "This instance takes part at {Address}: locks and settings are served")]
+    [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}. Locks and settings are available")]
     public static partial void TakesPart(ILogger log, string address);
 
-    [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are not served yet, and the application's start has waited {Time} for that: it goes on without")]
+    [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are still unavailable after {Time}. Application startup continues without them")]
     public static partial void IsNotReady(ILogger log, TimeSpan time);
 
     [LoggerMessage(4503, LogLevel.Warning,
-        "This instance, at {Own}, has not reached the one at {Address} for a minute, which lives: allow TCP connections from here to its port {Port}, or say there where it is reached (the options Address and Port of AddCoordinator). Where instances can't call each other, set the option Connections to ThroughDatabase in all of them: docs/in-application.md. Until then this instance may serve no locks and settings")]
+        "This instance ({Own}) has been unable to reach the running instance at {Address} for a minute, and locks and settings may be unavailable here. Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/in-application.md)")]
     public static partial void DoesNotReach(ILogger log, string own, string address, int port);
 
-    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are not served in this instance now, and it tries again: {Why}")]
+    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance, which is retrying: {Why}")]
     public static partial void TakesNoPart(ILogger log, string why);
 
-    [LoggerMessage(4504, LogLevel.Information, "Locks and settings are served in this instance again")]
+    [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
     public static partial void ServesAgain(ILogger log);
 
     [LoggerMessage(4505, LogLevel.Warning,
-        "This instance stops, and doesn't wait for its database, which is away: what it held is free when its session has expired. {Why}")]
+        "This instance is stopping without waiting for its unavailable database. Its locks are released when its session expires. {Why}")]
     public static partial void StopsWithoutDatabase(ILogger log, string why);
 
-    [LoggerMessage(4507, LogLevel.Information, "This instance takes part through the database, and serves locks and settings")]
+    [LoggerMessage(4507, LogLevel.Information, "This instance joined the cluster through the database. Locks and settings are available")]
     public static partial void TakesPartThroughDatabase(ILogger log);
 
-    [LoggerMessage(4506, LogLevel.Information, "This instance still stops: it waits until what it held is given back, and the others know that it goes")]
+    [LoggerMessage(4506, LogLevel.Information, "This instance is still stopping. It is waiting to release its locks and to notify the other instances")]
     public static partial void StillStops(ILogger log);
 }

@@ -3,51 +3,90 @@ using Npgsql;
 
 namespace Coordinator.InApplication;
 
-/// <summary>How an instance of an application takes part in the cluster that the application's instances make.</summary>
+/// <summary>
+/// Options that control how an application instance joins the cluster that the application's instances form.
+/// </summary>
 public sealed class InstanceOptions
 {
-    /// <summary>The PostgreSQL database, from 14 on. The same for all instances. Its user may make schemas in it, or they are there.</summary>
+    /// <summary>
+    /// Gets or sets the connection string of the PostgreSQL database, which must be the same for all instances.
+    /// </summary>
+    /// <remarks>
+    /// PostgreSQL 14 or later is required. The user must be allowed to create schemas, unless Coordinator's schemas
+    /// already exist.
+    /// </remarks>
+    /// <value>
+    /// The default is the connection string whose name was passed to <c>AddCoordinator</c>, or an empty string.
+    /// </value>
     public string ConnectionString { get; set; } = "";
 
-    /// <summary>Where <see cref="ConnectionString"/> comes from, which may have another password later; null: it doesn't change.</summary>
+    /// <summary>
+    /// Reads <see cref="ConnectionString"/> from its source again to pick up a new password. Null if it never changes.
+    /// </summary>
     internal Func<string?>? ReadAgain { get; set; }
 
     /// <summary>
-    /// The application's own, in the place of <see cref="ConnectionString"/>: connections are made as its are, with passwords that are renewed
-    /// and its certificates. They are beside those of its pool, and no part of them.
+    /// Gets or sets the application's data source, which is used instead of <see cref="ConnectionString"/>.
     /// </summary>
+    /// <remarks>
+    /// Coordinator connects with the data source's settings, including rotating passwords and certificates. Its
+    /// connections are separate from the data source's pool.
+    /// </remarks>
+    /// <value>
+    /// The default is the data source that was passed to <c>AddCoordinator</c>, or <see langword="null"/>.
+    /// </value>
     public NpgsqlDataSource? DataSource { get; set; }
 
     /// <summary>
-    /// Where the other instances reach this one, which may be a router's address; null: at the address from which it reaches the database.
+    /// Gets or sets the address at which other instances reach this instance. It can be a router's address.
     /// </summary>
+    /// <value>
+    /// The default is <see langword="null"/>, which uses the local address from which this instance reaches the
+    /// database.
+    /// </value>
     public IPAddress? Address { get; set; }
 
-    /// <summary>The port for the other instances; 0: any free one, the same again at the next start.</summary>
+    /// <summary>Gets or sets the port on which this instance listens for other instances.</summary>
+    /// <value>The default is 0, which selects a free port and reuses it at the next start.</value>
     public int Port { get; set; }
 
-    /// <summary>How the instances talk to each other; the same for all of them.</summary>
+    /// <summary>
+    /// Gets or sets how the instances communicate with each other. All instances must use the same value.
+    /// </summary>
+    /// <value>The default is <see cref="InstanceConnections.Direct"/>.</value>
     public InstanceConnections Connections { get; set; }
 
     /// <summary>
-    /// Where this machine remembers how far the database had come, so that one which was restored from an old copy is noticed. Null: a
-    /// folder of the user's, or a temporary one where there is none.
+    /// Gets or sets the folder in which this machine records the database's progress, so that a database restored from
+    /// an old backup is detected.
     /// </summary>
+    /// <value>
+    /// The default is <see langword="null"/>, which uses a folder in the user's profile, or a temporary folder if there
+    /// is no profile.
+    /// </value>
     public string? DataFolder { get; set; }
 
     /// <summary>
-    /// Takes the database as it is, though it was emptied or put back: for one start of all instances. It is <c>Coordinator:TrustStorage</c>
-    /// in the configuration too.
+    /// Gets or sets a value indicating whether to accept the database as it is, even if it was emptied or restored from
+    /// a backup.
     /// </summary>
+    /// <remarks>Enable this option for a single start of all instances.</remarks>
+    /// <value>
+    /// The default is the configuration value <c>Coordinator:TrustStorage</c>, or <see langword="false"/> if that is
+    /// not set.
+    /// </value>
     public bool TrustStorage { get; set; }
 }
 
-/// <summary>How the instances of an application talk to each other. All do it in the same way: who starts last decides.</summary>
+/// <summary>
+/// Specifies how the instances of an application communicate with each other. All instances use the same mode. If their
+/// options differ, the instance that starts last decides.
+/// </summary>
 public enum InstanceConnections
 {
-    /// <summary>Each calls the others by TCP.</summary>
+    /// <summary>Instances connect to each other over TCP.</summary>
     Direct,
 
-    /// <summary>Each connects to the database and nowhere else.</summary>
+    /// <summary>Instances connect only to the database and exchange messages through it.</summary>
     ThroughDatabase,
 }

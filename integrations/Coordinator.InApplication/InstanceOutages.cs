@@ -4,10 +4,10 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Tells once when the instance serves nothing because the database is away, and once when that is over. Invariant: while it serves, the
-/// database is not asked.
+/// Logs once when a database outage makes the instance unavailable, and once when the outage ends. The database is not
+/// probed while the instance is ready.
 /// </summary>
-/// <param name="health">What the health check answers by, which would wait for the cluster otherwise.</param>
+/// <param name="health">The outage state for the health check, which would otherwise wait for the cluster.</param>
 internal sealed class InstanceOutages(InstanceDatabase database, Func<bool> isReady, KnownOutage health, ILogger log)
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
@@ -34,7 +34,7 @@ internal sealed class InstanceOutages(InstanceDatabase database, Func<bool> isRe
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // The instance stops.
+            // The instance is stopping.
         }
     }
 }

@@ -10,15 +10,15 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// The silo's interfaces as an endpoint of the application. Invariant: nobody is served before the application has said who may be.
+/// Serves the silo's interfaces as an endpoint of the application. All requests are rejected until the application has
+/// configured authorization.
 /// </summary>
 internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder endpoints)
 {
     private const string Forgotten =
-        "Nobody has said who may see and change this: write app.MapCoordinator().RequireAuthorization(), with a policy of the application if not "
-        + "every user may, or .AllowAnonymous() where everybody may who reaches it.";
+        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization(), with a policy if not every user should have access. To allow everyone who can reach it, call .AllowAnonymous() instead.";
 
-    /// <summary>ASP.NET Core's own mark: the middleware has seen the endpoint.</summary>
+    /// <summary>The item that ASP.NET Core sets when the authorization middleware has processed the endpoint.</summary>
     private const string AuthorizationRan = "__AuthorizationMiddlewareWithEndpointInvoked";
 
     private volatile Pipeline? _pipeline;
@@ -33,7 +33,7 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
         }
         HttpRequest request = context.Request;
         (PathString pathBase, PathString path) = (request.PathBase, request.Path);
-        // The last one is the rest, which the interfaces read themselves.
+        // The last route segment is the catch-all path, which the interfaces parse themselves.
         int length = LengthOf(path.Value ?? "", ((RouteEndpoint)endpoint).RoutePattern.PathSegments.Count - 1);
         request.PathBase = pathBase.Add(path.Value![..length]);
         request.Path = path.Value[length..];
@@ -47,7 +47,10 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
         }
     }
 
-    /// <summary>What an endpoint requires is enforced before it is called, or ASP.NET Core doesn't call it.</summary>
+    /// <summary>
+    /// Returns whether authorization is configured. ASP.NET Core enforces an endpoint's requirements before it calls
+    /// the endpoint.
+    /// </summary>
     private static async Task<bool> IsDecidedAsync(Endpoint endpoint, HttpContext context) =>
         endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null || endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null
         || (context.Items.ContainsKey(AuthorizationRan)
@@ -61,7 +64,9 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
         return length;
     }
 
-    /// <summary>Another one when the silo was replaced, or has found its cluster.</summary>
+    /// <summary>
+    /// Returns the request pipeline, which is rebuilt when the silo is replaced or its cluster becomes known.
+    /// </summary>
     private Pipeline PipelineOf(SiloHost? host)
     {
         bool isFounded = host?.IsFounded == true;

@@ -3,21 +3,28 @@ using Npgsql;
 
 namespace Coordinator.InApplication;
 
-/// <summary>An instance that calls the others directly, as the database lists it.</summary>
-/// <param name="Generation">Another one after each start.</param>
-/// <param name="AliveAt">Its last sign of life: there is one every 5 s.</param>
+/// <summary>An instance with direct connections, as listed in the database.</summary>
+/// <param name="Generation">A number that changes at each start.</param>
+/// <param name="AliveAt">The time of its last heartbeat. It writes one every 5 s.</param>
 internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt);
 
 /// <summary>
-/// Finds another instance that lives and is not reached, as behind a firewall: Orleans tries for minutes, and then names none of them. Invariant:
-/// one that has ended, and is only still listed, is not accused: signs of life have to come all the while it is called in vain.
+/// Detects a running instance that this instance cannot reach, for example behind a firewall. Orleans would retry for
+/// minutes and then not name the instance.
 /// </summary>
-/// <param name="isReached">Whether another instance answers there. A fault of the database fails it, and says nothing of who is reached.</param>
+/// <remarks>
+/// An instance that has exited but is still listed is not reported, because its heartbeats must continue throughout the
+/// failed attempts.
+/// </remarks>
+/// <param name="isReached">
+/// Returns whether an instance responds at the endpoint. It throws on a database failure, which says nothing about
+/// reachability.
+/// </param>
 internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<bool>> isReached, TimeProvider time)
 {
     private const int Active = 3;
 
-    /// <summary>So long that one which only starts, stops or is busy is not accused.</summary>
+    /// <summary>Long enough that an instance that is only starting, stopping or busy is not reported.</summary>
     private static readonly TimeSpan MissedMin = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<(IPEndPoint, int)> _reached = [];
@@ -35,8 +42,10 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
         return listed;
     }
 
-    /// <summary>Calls those that were not reached yet. To be repeated, more than 5 s apart.</summary>
-    /// <returns>One that has lived for a minute without being reached; null: there is none.</returns>
+    /// <summary>
+    /// Probes the instances that have not been reached yet. Call this repeatedly, at intervals of more than 5 s.
+    /// </summary>
+    /// <returns>An instance that has been running but unreachable for a minute, or null if there is none.</returns>
     public async Task<IPEndPoint?> CallAsync(IEnumerable<ListedInstance> listed, CancellationToken stopping)
     {
         Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> before = _missed;

@@ -14,32 +14,37 @@ using Npgsql;
 
 namespace Coordinator.InApplication;
 
-/// <param name="Founded">The cluster's id, when that is known.</param>
-/// <param name="Ending">Cancelled before the host ends.</param>
+/// <summary>The host that currently serves the application.</summary>
+/// <param name="Founded">Completes with the cluster id when it is known.</param>
+/// <param name="Ending">Canceled before the host stops.</param>
 internal sealed record RunningHost(SiloHost Host, Task<Guid> Founded, CancellationToken Ending);
 
 /// <summary>
-/// Runs the silo of an instance in the way in which all instances talk to each other now: directly, with Orleans, or through the database. Invariant: when
-/// one of them has changed that, all do.
+/// Runs an instance's silo in the cluster's current connection mode: directly with Orleans, or through the database.
+/// When one instance changes the mode, all instances follow.
 /// </summary>
-/// <param name="isForDevelopment">Developers drop their databases and make them again.</param>
-/// <param name="serve">Lets the application use a host until that can't go on, or is to end.</param>
+/// <param name="isForDevelopment">
+/// Whether to trust the database as it is, because developers drop and recreate their databases.
+/// </param>
+/// <param name="serve">Makes a host available to the application until the host fails or must stop.</param>
 internal sealed class InstanceRun(
     InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, bool isForDevelopment, ILoggerFactory loggers,
     Func<RunningHost, CancellationTokenSource, Task> serve, CancellationToken stopping)
 {
-    /// <summary>After a fault of the database.</summary>
+    /// <summary>The retry delay after a database failure.</summary>
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(2);
 
-    /// <summary>Not where an application's own Orleans begins, which is started later.</summary>
+    /// <summary>
+    /// Differs from Orleans' default port, which the application's own Orleans silo may need when it starts later.
+    /// </summary>
     private const int FirstPort = 17_400;
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
     private bool _hasChosen;
     private volatile bool _hasWarned;
 
-    /// <summary>Ends when the instances talk to each other in another way from now on.</summary>
-    /// <exception cref="Exception">It could not start, or could not go on.</exception>
+    /// <summary>Runs the silo until the instances switch to the other connection mode.</summary>
+    /// <exception cref="Exception">The silo could not start or failed.</exception>
     public async Task RunAsync()
     {
         string shared = options.DataFolder ?? FolderFor(database.ConnectionString);
@@ -83,8 +88,11 @@ internal sealed class InstanceRun(
         }
     }
 
-    /// <summary>What this instance's options say counts once: those of one that starts later may say something else.</summary>
-    /// <returns>Null: instances reach each other directly.</returns>
+    /// <summary>
+    /// Returns the primary instance's row. This instance's configured mode is applied only once, because an instance
+    /// that starts later can override it.
+    /// </summary>
+    /// <returns>Null if instances connect directly.</returns>
     private async Task<Keeper?> FindKeeperAsync(NpgsqlDataSource tables)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(stopping);
@@ -102,13 +110,17 @@ internal sealed class InstanceRun(
         await serve(new RunningHost(host, host.Founded, ending.Token), ending);
     }
 
-    /// <returns>When all go through the database: the end of what ran here, which nobody has to wait for to go on.</returns>
+    /// <summary>Runs the silo with direct connections.</summary>
+    /// <returns>
+    /// After a switch to the database mode, the shutdown of the old host, which the caller does not need to await
+    /// before continuing.
+    /// </returns>
     private async Task<Task> RunDirectlyAsync(
         InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, DataFolder folder, string shared, ILoggerFactory quiet)
     {
         IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
         if (options.Port != 0 && !ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
-            throw new InvalidOperationException($"Port {options.Port} is taken on this machine: another instance needs another one.");
+            throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
         CoordinatorOptions read = Read(database, address, folder, shared);
         CoordinatorOptions silo = read with
         {
@@ -152,7 +164,8 @@ internal sealed class InstanceRun(
     }
 
     /// <summary>
-    /// Cancels both when instances are to talk through the database, which one that starts may say. Until then it looks whether this one reaches the others.
+    /// Cancels both sources when a starting instance switches the cluster to the database mode. Until then, it checks
+    /// that this instance can reach the other instances.
     /// </summary>
     private async Task FollowOthersAsync(
         NpgsqlDataSource tables, InstanceKeys keys, IPAddress own, CancellationTokenSource changed, CancellationTokenSource ending)
@@ -183,7 +196,7 @@ internal sealed class InstanceRun(
         await calling;
     }
 
-    /// <summary>Says once that another instance is not reached, whichever it is.</summary>
+    /// <summary>Probes the other instances, and logs a single warning for the first unreachable one.</summary>
     private async Task CallAsync(InstanceReach reach, List<ListedInstance> listed, IPAddress own, CancellationToken ending)
     {
         try
@@ -195,11 +208,14 @@ internal sealed class InstanceRun(
         }
         catch (Exception e) when (IsPassing(e))
         {
-            // Without the database the instance itself says why it serves nothing.
+            // A database outage is logged elsewhere.
         }
     }
 
-    /// <summary>Npgsql also tells of a connection that broke between two commands as if the program had closed it.</summary>
+    /// <summary>
+    /// Returns whether the exception is transient. Npgsql reports a connection that broke between two commands as if
+    /// the application had closed it.
+    /// </summary>
     private static bool IsPassing(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
 
     private CoordinatorOptions Read(InstanceDatabase database, IPAddress address, DataFolder folder, string shared)
@@ -210,7 +226,7 @@ internal sealed class InstanceRun(
             ["Coordinator:DataFolder"] = folder.Path,
             ["Coordinator:Join"] = shared,
             ["Coordinator:Orleans:Endpoint"] = options.Port == 0 ? address.ToString() : new IPEndPoint(address, options.Port).ToString(),
-            // More of them in one database would write everything as many times, and survive nothing that one doesn't.
+            // More peers in one database would multiply the writes without tolerating any additional failure.
             ["Coordinator:Peers"] = "1",
             ["Coordinator:TrustStorage"] = options.TrustStorage || isForDevelopment ? "true" : "false",
         };
@@ -223,13 +239,16 @@ internal sealed class InstanceRun(
         };
     }
 
-    /// <summary>One for each database, since what is remembered in it is of that.</summary>
+    /// <summary>
+    /// Returns the default data folder. Each database gets its own folder, because the folder records that database's
+    /// progress.
+    /// </summary>
     private static string FolderFor(string connectionString)
     {
         NpgsqlConnectionStringBuilder database = ConnectionStringReader.Read(connectionString);
         string name = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{database.Host}:{database.Port}/{database.Database}")))[..16];
         string home = Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify);
-        // As in a container, where there is no home, or another user's.
+        // Use the temporary folder if the home folder is missing or belongs to another user, as in a container.
         string temporary = Path.Combine(Path.GetTempPath(), $"coordinator-{Environment.UserName}", name);
         string wanted = home.Length > 0 ? Path.Combine(home, "coordinator", name) : temporary;
         return IsWritable(wanted) ? wanted : temporary;

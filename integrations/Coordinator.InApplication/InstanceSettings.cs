@@ -9,9 +9,10 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Where the application's own configuration reads its settings: from the database before the host is built, from the instance when that runs.
+/// The source of settings for the application's configuration. It reads directly from the database before the host is
+/// built, and from the instance once that is running.
 /// </summary>
-/// <param name="read">The options, as far as they are known without the application's services.</param>
+/// <param name="read">Returns the options that are known without the application's services.</param>
 /// <param name="services">The application's services, before they are built.</param>
 internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services)
 {

@@ -15,11 +15,15 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// The silo inside an instance of an application, with a host of its own: nothing of the application's Orleans, if it has one, is touched.
-/// Invariants: neither its start nor its end decides over the application's; when it cannot go on, as after the process has stood still for
-/// long, another one is started in its place; it serves the application's other services until all of them have stopped.
+/// Runs the silo inside an application instance. It has its own host and does not affect the application's own Orleans
+/// silo.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "Its source has no timer, and no wait handle is used.")]
+/// <remarks>
+/// A failure of the silo never fails the application's startup or stops the application. If the silo cannot continue,
+/// for example after a long process pause, a new silo replaces it. It serves the application's other services until all
+/// of them have stopped.
+/// </remarks>
+[SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InstanceSilo(
     IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InstanceSettings settings, IHostEnvironment environment,
     IServiceProvider services, KnownOutage outage, ILoggerFactory loggers)
@@ -29,12 +33,15 @@ internal sealed class InstanceSilo(
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
-    /// <summary>For what needs no database, such as to tell the others.</summary>
+    /// <summary>Time for shutdown steps that need no database, such as notifying the other instances.</summary>
     private static readonly TimeSpan LastPatience = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>After a refusal that only an operator ends. Each try leaves a row in Orleans' table of members for a week.</summary>
+    /// <summary>
+    /// The retry delay after an error that only an operator can fix. Each attempt leaves a row in Orleans' membership
+    /// table for a week.
+    /// </summary>
     private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
@@ -42,15 +49,15 @@ internal sealed class InstanceSilo(
     private volatile TaskCompletionSource<RunningHost> _running = NewRunning();
     private Task _runs = Task.CompletedTask;
 
-    // Made once: it follows the password of the configuration from the one on that the application has started with.
+    // Created only once, because it tracks password changes relative to the configuration at application startup.
     private InstanceDatabase? _database;
 
-    /// <summary>Null: there is none now.</summary>
+    /// <summary>The running host, or null if none is running.</summary>
     public SiloHost? Running => _running.Task is { IsCompletedSuccessfully: true } running ? running.Result.Host : null;
 
     private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value);
 
-    /// <summary>For the application's client: a connection to this silo, as soon as there is one.</summary>
+    /// <summary>Waits for a running silo and opens a connection to it for the application's client.</summary>
     public async Task<WebSocket> OpenSocketAsync(CancellationToken cancellationToken)
     {
         (SiloHost host, Task<Guid> founded, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
@@ -58,8 +65,9 @@ internal sealed class InstanceSilo(
     }
 
     /// <summary>
-    /// Before the application's own services, which find it ready. Without the database, or on a machine with much to do, they wait no
-    /// longer than that: then their first requests wait.
+    /// Starts the silo before the application's own services, so that they find it ready. If the database is
+    /// unavailable or the machine is busy, startup continues after <see cref="StartMax"/> and the first requests wait
+    /// instead.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -87,10 +95,14 @@ internal sealed class InstanceSilo(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// All other services have ended: what they held is given back, and then the others hear that this instance goes. As long as the
-    /// application's shutdown may take, unless the database is away: Orleans would try for a minute to write there that this silo goes. The
-    /// others find that out themselves, and what is left of it here is fenced off by their epochs.
+    /// Runs after all other services have stopped. It releases their locks and then notifies the other instances that
+    /// this instance is leaving.
     /// </summary>
+    /// <remarks>
+    /// It waits for up to the application's shutdown timeout, unless the database is unavailable, because Orleans would
+    /// retry recording the shutdown for a minute. The other instances then detect the exit themselves, and their epochs
+    /// fence whatever still runs here.
+    /// </remarks>
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {
         Task ending = EndAsync();
@@ -109,7 +121,9 @@ internal sealed class InstanceSilo(
         }
     }
 
-    /// <summary>The host may have failed to start: then it is not stopped before.</summary>
+    /// <summary>
+    /// Cancels the silo. If the application's host failed to start, it is disposed without being stopped first.
+    /// </summary>
     public void Dispose() => _stopping.Cancel();
 
     private async Task<string?> FindFaultAsync(CancellationToken cancellationToken)
@@ -120,7 +134,7 @@ internal sealed class InstanceSilo(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            return "It has not answered";
+            return "The database did not respond";
         }
     }
 
@@ -151,7 +165,7 @@ internal sealed class InstanceSilo(
             {
                 run ??= new InstanceRun(options.Value, interfaces.Value, Database, environment.IsDevelopment(), loggers, ServeAsync, _stopping.Token);
                 await run.RunAsync();
-                // The instances change to the other way to talk to each other, all at once.
+                // All instances are switching to the other connection mode, so restart immediately.
                 pause = PauseMin;
                 continue;
             }
@@ -162,8 +176,8 @@ internal sealed class InstanceSilo(
             catch (Exception e)
             {
                 string hint = e is StartupException { ExitCode: ExitCode.AddressUnavailable }
-                    ? " Where each instance reaches the database through a proxy of its own, say in AddCoordinator where the others reach it: options.Address." : "";
-                // Once, and not with each try.
+                    ? " If each instance reaches the database through its own proxy, set options.Address in AddCoordinator to the address at which other instances can reach this instance." : "";
+                // Log each distinct error once, not on every attempt.
                 if (!outage.Begun.IsCompleted || await outage.Begun != e.Message)
                     InstanceLog.TakesNoPart(_log, e.Message + hint);
                 outage.End();
@@ -173,12 +187,12 @@ internal sealed class InstanceSilo(
             pause = isRefused ? RefusedPause
                 : Stopwatch.GetElapsedTime(startedAt) > RefusedPause ? PauseMin
                 : ExponentialBackoff.GetDelay(pause, PauseMax, doublings: 1);
-            // Not all instances at once, after something that has befallen them all.
+            // Add jitter, so that instances do not all retry at once after a shared failure.
             await Task.Delay(ExponentialBackoff.ApplyJitter(pause, Random.Shared), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    /// <summary>Until the host can't go on, or is to end.</summary>
+    /// <summary>Makes the host available until it fails or must stop.</summary>
     private async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
     {
         _running.SetResult(running);
@@ -190,7 +204,7 @@ internal sealed class InstanceSilo(
         finally
         {
             _running = NewRunning();
-            // Before the silo: clients then ask the next one, and wait for it.
+            // Close the connections before the silo stops, so that clients reconnect and wait for the next silo.
             await ending.CancelAsync();
             await outages;
         }

@@ -10,19 +10,20 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// A client's connection to a silo of its own process. It needs no other silo: a grain that carried it would be looked for in the whole cluster, and
-/// could be out of reach for seconds when another instance ends.
+/// A client's connection to the silo in its own process. It does not use a grain, which would depend on the cluster's
+/// directory and could be unreachable for seconds after another instance exits.
 /// </summary>
 internal static class OwnConnection
 {
-    /// <param name="gateways">One for each group, in the order of their numbers.</param>
+    /// <summary>Opens a connection.</summary>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
     /// <param name="options">The secret keys and checked prefixes. The limits apply to remote clients only.</param>
-    /// <param name="stopping">Cancelled when the silo stops: the client hears of it.</param>
-    /// <returns>The client's end.</returns>
+    /// <param name="stopping">Canceled when the silo stops, which notifies the client.</param>
+    /// <returns>The client's end of the connection.</returns>
     public static WebSocket Open(IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {
         GrainCallWebSocket socket = new();
-        // Without the context of the call that happened to need a connection.
+        // Do not capture the execution context of the call that happened to open the connection.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         _ = Task.Run(() => ServeAsync(socket, new CheckedGateway(gateways, options, log), clusterId, log, stopping), CancellationToken.None);
         return new OwnSocket(socket);

@@ -4,27 +4,35 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// The application's log, without what the silo tells of itself while all is well: hundreds of lines at each start. What Orleans warns of is for
-/// debugging: calls to an instance that has just ended, and settings that are the application's. Whatever comes of it for locks and
-/// settings, the silo and the client say themselves.
+/// Wraps the application's logger factory and suppresses the silo's informational messages, which are hundreds of lines
+/// at each start.
 /// </summary>
-/// <param name="application">Its log.</param>
-/// <param name="tellsOfTrust">Whether somebody has asked to trust the database as it is, and is to be reminded of it.</param>
+/// <remarks>
+/// Orleans' warnings are lowered to debug level. They concern calls to an instance that has just exited, or settings
+/// that belong to the application. The silo and the client log any effect on locks and settings themselves.
+/// </remarks>
+/// <param name="application">The application's logger factory.</param>
+/// <param name="tellsOfTrust">
+/// Whether to log the reminder that the database is trusted as it is, which matters only if an operator requested that.
+/// </param>
 internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust) : ILoggerFactory
 {
     private const int StorageTrusted = 3046;
 
-    /// <summary>That the database doesn't answer, with each try of each part. The instance says it once.</summary>
+    /// <summary>
+    /// The event ids with which components report a database outage on every attempt. The instance logs an outage once
+    /// instead.
+    /// </summary>
     private static readonly FrozenSet<int> OfOutages = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118, 3126);
 
     public ILogger CreateLogger(string categoryName) => new Quiet(
         application.CreateLogger(categoryName), tellsOfTrust,
-        // In the silo nobody else repeats calls by Polly.
+        // Within the silo, only Orleans uses Polly.
         isOfOrleans: categoryName == "Polly" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
 
     public void AddProvider(ILoggerProvider provider) => application.AddProvider(provider);
 
-    /// <summary>The application disposes of its own.</summary>
+    /// <summary>Does nothing, because the application owns the wrapped factory.</summary>
     public void Dispose()
     {
     }

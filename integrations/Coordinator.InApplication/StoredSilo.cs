@@ -4,10 +4,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.InApplication;
 
-/// <summary>Answers a client's reads from a state that was stored, as a silo would. Nothing can be changed there.</summary>
+/// <summary>Serves a client's reads from a stored state, as a silo would. Commands are rejected.</summary>
 internal sealed class StoredSilo(CoordinationState state) : GroupGateway
 {
-    private const string ReadOnly = "The application has not started yet: its settings can be read, and nothing can be changed.";
+    private const string ReadOnly = "Settings are read-only until the application has started.";
 
     private readonly Lock _gate = new();
 

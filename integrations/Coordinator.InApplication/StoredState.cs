@@ -6,14 +6,16 @@ using Npgsql;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// What the database has of the instances' cluster, read without taking part in it. Invariant: it has each change that was confirmed before the call,
-/// since that is when it is stored: the log is applied to the snapshot, and both are of one moment.
+/// Reads the cluster's state from the database without joining the cluster. The result includes every change that was
+/// confirmed before the call, because changes are stored before they are confirmed. The snapshot and the log are read
+/// consistently.
 /// </summary>
 internal static class StoredState
 {
-    /// <returns>An empty one where no instance has run yet.</returns>
-    /// <exception cref="NpgsqlException">The database cannot be used now.</exception>
-    /// <exception cref="RecoveryException">What is stored is damaged, or a later program's.</exception>
+    /// <summary>Reads the state.</summary>
+    /// <returns>The state, which is empty if no instance has run yet.</returns>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
+    /// <exception cref="RecoveryException">The stored data is corrupt or was written by a later version.</exception>
     public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken)
     {
         NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, Multiplexing = false };
@@ -22,9 +24,9 @@ internal static class StoredState
         {
             await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
             SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync($"database {connection.Database}", connection, cancellationToken);
-            // What comes before the damage may be old, and nobody would know.
+            // Do not return the state before the corruption, because it could be stale without any indication.
             if (stored?.Damaged is [var damaged, ..])
-                throw new RecoveryException($"Stored settings can't be read: {damaged.Why}");
+                throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}");
             return stored is { Survivors.Count: > 0 }
                 ? RecoveryPlan.Of([stored]).State
                 : CoordinationState.CreateBlank(Guid.Empty, group: 0);

@@ -16,65 +16,118 @@ using Orleans.Runtime.Hosting;
 namespace Coordinator.Providers.Orleans;
 
 /// <summary>
-/// Keeps Orleans' own data in a Coordinator cluster that runs apart from the application's silos. The providers of a host share
-/// one <see cref="CoordinatorClient"/>, which its grains and services get too.
+/// Provides extension methods that store Orleans membership, reminders and grain directories in a Coordinator cluster
+/// that runs separately from the application's silos.
 /// </summary>
+/// <remarks>
+/// The providers of a host share one <see cref="CoordinatorClient"/>, which is also available to its grains and
+/// services.
+/// </remarks>
 public static class CoordinatorProviderExtensions
 {
     private const string Clustering = "Coordinator's clustering";
     private const string ReminderService = "Coordinator's reminder service";
 
-    /// <summary>The silos find each other by a membership table in Coordinator.</summary>
-    /// <param name="configure">Null: a silo of Coordinator on this machine, at its default port.</param>
+    /// <summary>Configures a silo to use a membership table in Coordinator.</summary>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="configure">
+    /// A callback that sets the options, or <see langword="null"/> to use a local Coordinator server on the default
+    /// port.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static ISiloBuilder UseCoordinatorClustering(
         this ISiloBuilder builder, Action<CoordinatorProviderOptions>? configure = null) => builder.AddClustering(null, configure);
 
+    /// <summary>
+    /// Configures a silo to use a membership table in Coordinator, with options from a configuration section.
+    /// </summary>
+    /// <param name="builder">The silo builder.</param>
     /// <param name="section">
-    /// It has the options by their names, and beside them those of <see cref="CoordinatorClientOptions"/>, such as Endpoints.
+    /// The section that contains the <see cref="CoordinatorProviderOptions"/> and
+    /// <see cref="CoordinatorClientOptions"/>, such as <c>Endpoints</c>, by property name.
     /// </param>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, Action{CoordinatorProviderOptions})"/>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static ISiloBuilder UseCoordinatorClustering(this ISiloBuilder builder, IConfigurationSection section) =>
         builder.AddClustering(section ?? throw new ArgumentNullException(nameof(section)), null);
 
-    /// <summary>The Orleans client finds the silos by their membership table in Coordinator.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, Action{CoordinatorProviderOptions})"/>
+    /// <summary>Configures an Orleans client to discover silos through the membership table in Coordinator.</summary>
+    /// <param name="builder">The client builder.</param>
+    /// <param name="configure">
+    /// A callback that sets the options, or <see langword="null"/> to use a local Coordinator server on the default
+    /// port.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IClientBuilder UseCoordinatorClustering(
         this IClientBuilder builder, Action<CoordinatorProviderOptions>? configure = null) => builder.AddClustering(null, configure);
 
-    /// <summary>The Orleans client finds the silos by their membership table in Coordinator.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, IConfigurationSection)"/>
+    /// <summary>
+    /// Configures an Orleans client to discover silos through the membership table in Coordinator, with options from a
+    /// configuration section.
+    /// </summary>
+    /// <param name="builder">The client builder.</param>
+    /// <param name="section">
+    /// The section that contains the <see cref="CoordinatorProviderOptions"/> and
+    /// <see cref="CoordinatorClientOptions"/>, such as <c>Endpoints</c>, by property name.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IClientBuilder UseCoordinatorClustering(this IClientBuilder builder, IConfigurationSection section) =>
         builder.AddClustering(section ?? throw new ArgumentNullException(nameof(section)), null);
 
-    /// <summary>Keeps the grains' reminders in Coordinator.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, Action{CoordinatorProviderOptions})"/>
+    /// <summary>Configures a silo to store reminders in Coordinator.</summary>
+    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder,Action{CoordinatorProviderOptions})"/>
     public static ISiloBuilder UseCoordinatorReminderService(
         this ISiloBuilder builder, Action<CoordinatorProviderOptions>? configure = null) => builder.AddReminders(null, configure);
 
-    /// <summary>Keeps the grains' reminders in Coordinator.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, IConfigurationSection)"/>
+    /// <summary>
+    /// Configures a silo to store reminders in Coordinator, with options from a configuration section.
+    /// </summary>
+    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder,IConfigurationSection)"/>
     public static ISiloBuilder UseCoordinatorReminderService(this ISiloBuilder builder, IConfigurationSection section) =>
         builder.AddReminders(section ?? throw new ArgumentNullException(nameof(section)), null);
 
-    /// <summary>Keeps in Coordinator where each grain is active, unless the grain's class names another directory.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, Action{CoordinatorProviderOptions})"/>
+    /// <summary>
+    /// Configures a silo to use Coordinator as the default grain directory. A grain class can still select another
+    /// directory.
+    /// </summary>
+    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder,Action{CoordinatorProviderOptions})"/>
     public static ISiloBuilder UseCoordinatorGrainDirectory(
         this ISiloBuilder builder, Action<CoordinatorProviderOptions>? configure = null) =>
         builder.AddDirectory(GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY, null, configure);
 
-    /// <summary>Keeps in Coordinator where each grain is active, unless the grain's class names another directory.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, IConfigurationSection)"/>
+    /// <summary>
+    /// Configures a silo to use Coordinator as the default grain directory, with options from a configuration section.
+    /// A grain class can still select another directory.
+    /// </summary>
+    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder,IConfigurationSection)"/>
     public static ISiloBuilder UseCoordinatorGrainDirectory(this ISiloBuilder builder, IConfigurationSection section) =>
         builder.AddCoordinatorGrainDirectory(GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY, section);
 
-    /// <summary>Adds a grain directory for the grains whose class names it by <see cref="GrainDirectoryAttribute"/>.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, Action{CoordinatorProviderOptions})"/>
+    /// <summary>
+    /// Adds a named grain directory in Coordinator, which grain classes select with
+    /// <see cref="GrainDirectoryAttribute"/>.
+    /// </summary>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="name">The name of the directory.</param>
+    /// <param name="configure">
+    /// A callback that sets the options, or <see langword="null"/> to use a local Coordinator server on the default
+    /// port.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static ISiloBuilder AddCoordinatorGrainDirectory(
         this ISiloBuilder builder, string name, Action<CoordinatorProviderOptions>? configure = null) =>
         builder.AddDirectory(name, null, configure);
 
-    /// <summary>Adds a grain directory for the grains whose class names it by <see cref="GrainDirectoryAttribute"/>.</summary>
-    /// <inheritdoc cref="UseCoordinatorClustering(ISiloBuilder, IConfigurationSection)"/>
+    /// <summary>
+    /// Adds a named grain directory in Coordinator with options from a configuration section. Grain classes select it
+    /// with <see cref="GrainDirectoryAttribute"/>.
+    /// </summary>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="name">The name of the directory.</param>
+    /// <param name="section">
+    /// The section that contains the <see cref="CoordinatorProviderOptions"/> and
+    /// <see cref="CoordinatorClientOptions"/>, such as <c>Endpoints</c>, by property name.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static ISiloBuilder AddCoordinatorGrainDirectory(this ISiloBuilder builder, string name, IConfigurationSection section) =>
         builder.AddDirectory(name, section ?? throw new ArgumentNullException(nameof(section)), null);
 

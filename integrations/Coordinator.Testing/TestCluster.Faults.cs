@@ -5,42 +5,66 @@ using Coordinator.Testing.Silos;
 
 namespace Coordinator.Testing;
 
-/// <content>What can go wrong.</content>
 public sealed partial class TestCluster
 {
-    /// <summary>The silo that leads, from 1 on; null: none does now.</summary>
+    /// <summary>
+    /// Gets the one-based number of the leading server, or <see langword="null"/> if there is currently no leader.
+    /// </summary>
     public int? Leader => _group.Leader?.Number;
 
     /// <summary>
-    /// The machine of whoever holds this stands still, as in a long garbage collection or a suspended VM: its clock, its timers, its
-    /// network. The lock goes to somebody else once the session has run out. The test can still look at the handle, and sees what
-    /// the holder believes.
+    /// Pauses the machine of the client that holds a handle, as a long garbage collection or a suspended VM would.
     /// </summary>
+    /// <remarks>
+    /// The machine's clock, timers and network stop. Another client can acquire the lock after the session expires. The
+    /// test can still read the handle, which shows what the paused holder believes.
+    /// </remarks>
+    /// <param name="held">A handle of the client to pause.</param>
+    /// <exception cref="ArgumentException">The client does not belong to this cluster.</exception>
     public void PauseHolder(HoldingHandle held) => PlatformOf(held).Pause();
 
     /// <inheritdoc cref="PauseHolder(HoldingHandle)"/>
     public void PauseHolder(LeaseHandle held) => PlatformOf(held).Pause();
 
-    /// <inheritdoc cref="PauseHolder(HoldingHandle)"/>
+    /// <summary>Pauses a client's machine, as a long garbage collection or a suspended VM would.</summary>
+    /// <remarks>
+    /// The machine's clock, timers and network stop. Other clients can acquire its locks after its session expires. The
+    /// test can still read its handles, which show what the paused client believes.
+    /// </remarks>
+    /// <param name="client">The client to pause.</param>
+    /// <exception cref="ArgumentException">The client does not belong to this cluster.</exception>
     public void Pause(CoordinatorClient client) => PlatformOf(client).Pause();
 
-    /// <summary>
-    /// It goes on where it stood, and finds that time has passed. What runs beside the client on <see cref="TimeOf(CoordinatorClient)"/> goes first: of all
-    /// that may follow a real pause this is the worst, as it may write before it has heard of a loss. Then <c>LostToken</c> is
-    /// cancelled, if it is lost. Ends when all that has been done.
-    /// </summary>
+    /// <summary>Resumes the paused machine of the client that holds a handle.</summary>
+    /// <remarks>
+    /// Application code that uses <see cref="TimeOf(CoordinatorClient)"/> resumes first. This is the worst case after a
+    /// real pause, because that code can write before it learns of a loss. <c>LostToken</c> is then canceled if the
+    /// grant is lost.
+    /// </remarks>
+    /// <param name="held">A handle of the client to resume.</param>
+    /// <returns>A task that completes when the client and the application code have caught up.</returns>
+    /// <exception cref="ArgumentException">The client does not belong to this cluster.</exception>
     public Task ResumeHolderAsync(HoldingHandle held) => ResumeAsync(PlatformOf(held));
 
     /// <inheritdoc cref="ResumeHolderAsync(HoldingHandle)"/>
     public Task ResumeHolderAsync(LeaseHandle held) => ResumeAsync(PlatformOf(held));
 
-    /// <inheritdoc cref="ResumeHolderAsync(HoldingHandle)"/>
+    /// <summary>
+    /// Resumes a client's paused machine, as described for <see cref="ResumeHolderAsync(HoldingHandle)"/>.
+    /// </summary>
+    /// <param name="client">The client to resume.</param>
+    /// <returns>A task that completes when the client and the application code have caught up.</returns>
+    /// <exception cref="ArgumentException">The client does not belong to this cluster.</exception>
     public Task ResumeAsync(CoordinatorClient client) => ResumeAsync(PlatformOf(client));
 
-    /// <summary>
-    /// The machine of whoever holds this stands still for so long, and then goes on: <see cref="PauseHolder(HoldingHandle)"/>,
-    /// <see cref="AdvanceAsync"/> and <see cref="ResumeHolderAsync(HoldingHandle)"/>.
-    /// </summary>
+    /// <summary>Pauses the machine of the client that holds a handle, advances time, and resumes the machine.</summary>
+    /// <remarks>
+    /// The method calls <see cref="PauseHolder(HoldingHandle)"/>, <see cref="AdvanceAsync"/> and
+    /// <see cref="ResumeHolderAsync(HoldingHandle)"/>.
+    /// </remarks>
+    /// <param name="held">A handle of the client to pause.</param>
+    /// <param name="time">The duration of the pause.</param>
+    /// <returns>A task that completes when the client has resumed and caught up.</returns>
     public async Task PauseHolderAsync(HoldingHandle held, TimeSpan time)
     {
         PauseHolder(held);
@@ -49,18 +73,29 @@ public sealed partial class TestCluster
     }
 
     /// <summary>
-    /// The time as the client's machine has it, for what runs beside the client: its timers stand still with it while it is paused.
+    /// Gets a time provider with a clock offset for application code on a client's machine. Its timers stop while the
+    /// client is paused.
     /// </summary>
-    /// <param name="ahead">By how much the clock of that machine is wrong: below zero if it is behind.</param>
+    /// <param name="client">The client.</param>
+    /// <param name="ahead">The offset of the machine's clock, which is negative if the clock is behind.</param>
+    /// <returns>The time provider.</returns>
     public TimeProvider TimeOf(CoordinatorClient client, TimeSpan ahead) => new PlatformTime(PlatformOf(client), ahead);
 
-    /// <inheritdoc cref="TimeOf(CoordinatorClient, TimeSpan)"/>
+    /// <summary>
+    /// Gets a time provider for application code on a client's machine. Its timers stop while the client is paused.
+    /// </summary>
+    /// <param name="client">The client.</param>
+    /// <returns>The time provider.</returns>
     public TimeProvider TimeOf(CoordinatorClient client) => TimeOf(client, TimeSpan.Zero);
 
-    /// <summary>The client works, and reaches no silo, until <see cref="Reconnect"/>.</summary>
+    /// <summary>
+    /// Disconnects a client from all servers until <see cref="Reconnect"/> is called. The client continues to run.
+    /// </summary>
+    /// <param name="client">The client to disconnect.</param>
     public void CutOff(CoordinatorClient client) => PlatformOf(client).CutOff(true);
 
-    /// <summary>Ends <see cref="CutOff"/>.</summary>
+    /// <summary>Restores the network of a client after <see cref="CutOff"/>.</summary>
+    /// <param name="client">The client to reconnect.</param>
     public void Reconnect(CoordinatorClient client)
     {
         TestPlatform platform = PlatformOf(client);
@@ -69,37 +104,43 @@ public sealed partial class TestCluster
     }
 
     /// <summary>
-    /// The next <paramref name="count"/> commands of any clients are carried out, and each time the connection is lost before the
-    /// answer has arrived. The opening and closing of sessions doesn't count.
+    /// Drops the responses to the next commands of any client. Each command is executed, and the connection is then
+    /// lost before the response arrives.
     /// </summary>
+    /// <param name="count">
+    /// The number of responses to drop. Commands that open or close a session are not affected.
+    /// </param>
     public void LoseAnswers(int count = 1)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         _group.LoseAnswers(count);
     }
 
-    /// <summary>
-    /// The leader's silo reaches no other silo any more, while clients still reach it. Another one is elected within a second of the
-    /// test's time. Until <see cref="Heal"/>.
-    /// </summary>
-    /// <returns>Which silo it was, from 1 on.</returns>
-    /// <exception cref="InvalidOperationException">There is no leader.</exception>
+    /// <summary>Partitions the leading server from the other servers until <see cref="Heal"/> is called.</summary>
+    /// <remarks>
+    /// Clients can still reach the server. Another leader is elected within one second of simulated time.
+    /// </remarks>
+    /// <returns>The one-based number of the partitioned server.</returns>
+    /// <exception cref="InvalidOperationException">The cluster has no leader.</exception>
     public int PartitionLeader() => WithLeader(_group.CutOff);
 
-    /// <summary>All silos reach each other again.</summary>
+    /// <summary>Removes all partitions between the servers.</summary>
     public void Heal() => Do(() =>
     {
         foreach (TestSilo silo in _group.Silos)
             silo.IsCutOff = false;
     });
 
-    /// <summary>The leader's process is killed, and another one is elected at once. What it has stored stays.</summary>
-    /// <returns>Which silo it was, from 1 on.</returns>
-    /// <exception cref="InvalidOperationException">There is no leader.</exception>
+    /// <summary>
+    /// Kills the leading server, so that another leader is elected immediately. The server's storage is preserved.
+    /// </summary>
+    /// <returns>The one-based number of the killed server.</returns>
+    /// <exception cref="InvalidOperationException">The cluster has no leader.</exception>
     public int CrashLeader() => WithLeader(_group.Crash);
 
-    /// <summary>The process of one silo is killed. What it has stored stays.</summary>
-    /// <param name="silo">From 1 on.</param>
+    /// <summary>Kills one server. Its storage is preserved.</summary>
+    /// <param name="silo">The one-based number of the server.</param>
+    /// <exception cref="ArgumentOutOfRangeException">The cluster has no server with that number.</exception>
     public void Crash(int silo)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(silo);
@@ -107,17 +148,17 @@ public sealed partial class TestCluster
         Do(() => _group.Crash(_group.Silos[silo - 1]));
     }
 
-    /// <summary>The whole cluster is away, until <see cref="Restart"/>.</summary>
+    /// <summary>Kills all servers, so that the cluster is unavailable until <see cref="Restart"/> is called.</summary>
     public void CrashAll() => Do(() =>
     {
         foreach (TestSilo silo in _group.Silos)
             silo.Stop();
     });
 
-    /// <summary>Starts all silos that are down, with what they have stored.</summary>
+    /// <summary>Restarts all stopped servers with their stored data.</summary>
     public void Restart() => Do(_group.StartAll);
 
-    /// <summary>Ends when the clients know what they can know of it.</summary>
+    /// <summary>Injects a fault and waits until the clients have reacted to it.</summary>
     private void Do(Action fault)
     {
         _group.Do(fault);
@@ -133,7 +174,7 @@ public sealed partial class TestCluster
         int number = 0;
         Do(() =>
         {
-            TestSilo leader = _group.Leader ?? throw new InvalidOperationException("No silo leads now: let time pass until one does.");
+            TestSilo leader = _group.Leader ?? throw new InvalidOperationException("The cluster currently has no leader. Advance time until a leader is elected.");
             number = leader.Number;
             fault(leader);
         });
@@ -166,5 +207,5 @@ public sealed partial class TestCluster
 
     private TestPlatform PlatformOf(IClientPlatform? platform) => platform is TestPlatform known && known.Group == _group
         ? known
-        : throw new ArgumentException($"This is not of a client of this cluster: make it with {nameof(CreateClient)}, or with options that {nameof(Connect)} has had.");
+        : throw new ArgumentException($"The client or handle does not belong to this cluster. Create the client with {nameof(CreateClient)}, or pass its options to {nameof(Connect)}.");
 }

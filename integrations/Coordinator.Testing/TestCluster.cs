@@ -8,16 +8,21 @@ using Microsoft.Extensions.Time.Testing;
 namespace Coordinator.Testing;
 
 /// <summary>
-/// A Coordinator cluster in the test's own process: real replicas and real clients, without PostgreSQL or sockets, on a time that
-/// only <see cref="AdvanceAsync"/> lets pass. Ready when it is made. Make one for each test; thread-safe.
+/// An in-process Coordinator cluster for unit tests, with real replicas and clients but without PostgreSQL or sockets.
 /// </summary>
-/// <example><code>
+/// <remarks>
+/// The cluster runs on simulated time, which you advance with <see cref="AdvanceAsync"/>. It is ready as soon as it is
+/// constructed. Create one cluster for each test. This class is thread-safe.
+/// </remarks>
+/// <example>
+/// <code>
 /// await using var cluster = new TestCluster();
 /// LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("orders/42");
 /// cluster.PauseHolder(held);
 /// await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
-/// // Somebody else can have the lock now.
-/// </code></example>
+/// // Another client can now acquire the lock.
+/// </code>
+/// </example>
 public sealed partial class TestCluster : IAsyncDisposable, IDisposable
 {
     private const int SilosMax = 7;
@@ -32,24 +37,27 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     private readonly List<CoordinatorClient> _clients = [];
     private bool _isDisposed;
 
-    /// <param name="options">Null: three silos, in the year 2000.</param>
-    /// <exception cref="ArgumentException">An option is out of its range.</exception>
+    /// <summary>Initializes a new instance of the <see cref="TestCluster"/> class and starts its servers.</summary>
+    /// <param name="options">
+    /// The options, or <see langword="null"/> for three servers and a start time of January 1, 2000.
+    /// </param>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
     public TestCluster(TestClusterOptions? options = null)
     {
         options ??= new TestClusterOptions();
         if (options.Silos is < 1 or > SilosMax)
-            throw new ArgumentOutOfRangeException(nameof(options), options.Silos, $"{nameof(options.Silos)} has to be from 1 to {SilosMax}.");
+            throw new ArgumentOutOfRangeException(nameof(options), options.Silos, $"{nameof(options.Silos)} must be from 1 to {SilosMax}.");
         if (options.StandstillTimeout <= TimeSpan.Zero && options.StandstillTimeout != Timeout.InfiniteTimeSpan)
         {
             throw new ArgumentOutOfRangeException(nameof(options), options.StandstillTimeout,
-                $"{nameof(options.StandstillTimeout)} has to be over 0, or infinite.");
+                $"{nameof(options.StandstillTimeout)} must be greater than 0 or infinite.");
         }
         _activity = Activity.Join();
         _time = new TestTime(options.StartTime, _activity);
         _driver = new TimeDriver(_time, _activity);
         if (options.MovesByItselfFor < TimeSpan.Zero)
         {
-            throw new ArgumentOutOfRangeException(nameof(options), options.MovesByItselfFor, $"{nameof(options.MovesByItselfFor)} can't be negative.");
+            throw new ArgumentOutOfRangeException(nameof(options), options.MovesByItselfFor, $"{nameof(options.MovesByItselfFor)} must not be negative.");
         }
         _group = new TestGroup(_time, options.Silos);
         _watch = new StandstillWatch(_activity, _driver, options.StandstillTimeout, () => TellStandstill(options.StandstillTimeout));
@@ -57,17 +65,24 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             _driver.MoveByItself(options.MovesByItselfFor);
     }
 
-    /// <summary>
-    /// For all else in the test that asks for the time. Let it pass by <see cref="AdvanceAsync"/>: its own <c>Advance</c> doesn't
-    /// wait for anybody, as if the whole process had been suspended.
-    /// </summary>
+    /// <summary>Gets the simulated time, for any code in the test that needs a time provider.</summary>
+    /// <remarks>
+    /// Use <see cref="AdvanceAsync"/> to advance it. The provider's own <c>Advance</c> method does not wait for pending
+    /// work, so it behaves as if the whole process had been suspended.
+    /// </remarks>
     public FakeTimeProvider Time => _time;
 
     /// <summary>
-    /// Lets time pass, from one timer to the next, and waits each time until all that was due has been done: by the cluster, by its
-    /// clients, and by what the test itself has set off. Code that blocks its thread is not waited for, unless a timer calls it:
-    /// that runs on the thread which lets time pass.
+    /// Advances simulated time from one timer to the next. After each timer, it waits until the cluster, its clients
+    /// and the work that the test started are idle.
     /// </summary>
+    /// <remarks>
+    /// The method does not wait for code that blocks its thread, unless a timer calls that code directly on the thread
+    /// that advances time.
+    /// </remarks>
+    /// <param name="by">The time to advance. Zero only waits for pending work.</param>
+    /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="by"/> is negative.</exception>
     public Task AdvanceAsync(TimeSpan by)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(by, TimeSpan.Zero);
@@ -77,10 +92,16 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Lets days and years pass in a moment: for the application's own timers and clocks, of which none is left out, and not for the cluster and
-    /// its clients in between. No session runs out meanwhile, and what the cluster times itself, such as the retry of a job, comes later. For
-    /// all that has to do with the loss of locks there is <see cref="AdvanceAsync"/>.
+    /// Quickly advances the application's timers and clocks by days or years, while the cluster and its clients skip
+    /// the time between those timers.
     /// </summary>
+    /// <remarks>
+    /// Every application timer fires. No session expires during skipped time, and events that the cluster times itself,
+    /// such as the retry of a job, happen later. To test the loss of locks, use <see cref="AdvanceAsync"/>.
+    /// </remarks>
+    /// <param name="by">The time to skip.</param>
+    /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="by"/> is negative.</exception>
     public Task SkipAsync(TimeSpan by)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(by, TimeSpan.Zero);
@@ -89,9 +110,14 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         return _driver.SkipAsync(by);
     }
 
-    /// <summary>A client on a machine of its own. It ends with the cluster, if not before.</summary>
-    /// <param name="name">Shown by the cluster in listings of sessions.</param>
-    /// <param name="configure">Sets other options, such as <see cref="CoordinatorClientOptions.SessionTtl"/>.</param>
+    /// <summary>
+    /// Creates a client on its own simulated machine. The cluster disposes the client if the test does not.
+    /// </summary>
+    /// <param name="name">The name that identifies the client in session listings.</param>
+    /// <param name="configure">
+    /// An optional callback that sets other options, such as <see cref="CoordinatorClientOptions.SessionTtl"/>.
+    /// </param>
+    /// <returns>The client.</returns>
     public CoordinatorClient CreateClient(string name = "client", Action<CoordinatorClientOptions>? configure = null)
     {
         CoordinatorClientOptions options = new() { ClientName = name };
@@ -103,10 +129,12 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         return client;
     }
 
-    /// <summary>
-    /// Makes these options those of a client of this cluster, on a machine of its own: for clients that something else makes, as in
-    /// <c>services.AddCoordinatorClient(cluster.Connect)</c>. Those have to be disposed of by their makers.
-    /// </summary>
+    /// <summary>Configures client options to connect to this cluster from a separate simulated machine.</summary>
+    /// <remarks>
+    /// Use this method for clients that other code creates, as in
+    /// <c>services.AddCoordinatorClient(cluster.Connect)</c>. That code is responsible for disposing the client.
+    /// </remarks>
+    /// <param name="options">The options to modify.</param>
     public void Connect(CoordinatorClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -124,13 +152,20 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Until it is disposed, an application that the test starts reads its settings from this cluster, whatever it says itself: its
-    /// <c>AddCoordinator</c> stands in the first lines of Program.cs, where no test can change anything.
+    /// Makes applications that the test starts read their settings from this cluster, regardless of their own
+    /// configuration.
     /// </summary>
-    /// <example><code>
+    /// <remarks>
+    /// Use this method when <c>AddCoordinator</c> is called at the start of Program.cs, before a test can change its
+    /// options.
+    /// </remarks>
+    /// <returns>An object that ends the override when it is disposed.</returns>
+    /// <example>
+    /// <code>
     /// using (cluster.ConnectSettings())
     ///     client = new WebApplicationFactory&lt;Program&gt;().CreateClient();
-    /// </code></example>
+    /// </code>
+    /// </example>
     public IDisposable ConnectSettings()
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -138,7 +173,8 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         return ClientOverride.Use(Connect);
     }
 
-    /// <summary>Ends the clients that <see cref="CreateClient"/> has made, and the cluster.</summary>
+    /// <summary>Disposes the clients that <see cref="CreateClient"/> created, and then stops the cluster.</summary>
+    /// <returns>A task that represents the asynchronous operation.</returns>
     public async ValueTask DisposeAsync()
     {
         CoordinatorClient[] clients;
@@ -156,15 +192,13 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         _activity.Leave();
     }
 
-    /// <summary><see cref="DisposeAsync"/> for who can't await it.</summary>
+    /// <summary>Calls <see cref="DisposeAsync"/> and blocks for at most 5 seconds until it completes.</summary>
     public void Dispose() => Blocking.Dispose(this);
 
     private void TellStandstill(TimeSpan after)
     {
-        string message = $"The test's clock stands still at {_time.GetUtcNow():u}, and nothing has happened for {after.TotalSeconds:0.#} s of real time. "
-            + $"What this call waits for may need time to pass: call {nameof(TestCluster)}.{nameof(AdvanceAsync)} while it waits. "
-            + $"A test that does something else for so long sets {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.StandstillTimeout)}.";
-        // For who waits on a timer of the test's own, and gets no exception.
+        string message = $"The test's clock is stopped at {_time.GetUtcNow():u}, and nothing has happened for {after.TotalSeconds:0.#} s of real time. " + $"If this call is waiting for time to pass, call {nameof(TestCluster)}.{nameof(AdvanceAsync)} while it waits. " + $"If the test needs that long for other work, increase {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.StandstillTimeout)}.";
+        // Also print the message, because code that waits on one of the test's own timers gets no exception.
         Console.Error.WriteLine(message);
         TestPlatform[] platforms;
         lock (_gate)

@@ -1,23 +1,26 @@
 namespace Coordinator.Testing;
 
-/// <summary>How a <see cref="TestCluster"/> begins.</summary>
+/// <summary>Options for a <see cref="TestCluster"/>.</summary>
 public sealed class TestClusterOptions
 {
-    /// <summary>Silos, with a peer each: 1 to 7.</summary>
+    /// <summary>Gets the number of servers, each of which hosts one peer.</summary>
+    /// <value>From 1 to 7. The default is 3.</value>
     public int Silos { get; init; } = 3;
 
-    /// <summary>What time it is in the beginning.</summary>
+    /// <summary>Gets the initial simulated time. The default is midnight UTC on January 1, 2000.</summary>
     public DateTimeOffset StartTime { get; init; } = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
-    /// <summary>
-    /// Time passes by itself, as in <see cref="TestCluster.AdvanceAsync"/>, whenever the test and its clients do nothing but wait: so long in
-    /// all. After that, and with zero from the beginning on, only the test lets it pass.
-    /// </summary>
+    /// <summary>Gets the total amount of simulated time that advances automatically. The default is zero.</summary>
+    /// <remarks>
+    /// Whenever the test and its clients are only waiting, time advances as in <see cref="TestCluster.AdvanceAsync"/>.
+    /// After this amount has elapsed, only the test advances time.
+    /// </remarks>
     public TimeSpan MovesByItselfFor { get; init; }
 
-    /// <summary>
-    /// Real time after which calls that wait fail, if nothing has happened in it and the test has let no time pass: what they wait
-    /// for will not come. <see cref="Timeout.InfiniteTimeSpan"/>: never. Not while a debugger is attached.
-    /// </summary>
+    /// <summary>Gets the real time without any activity or time advance after which waiting calls fail.</summary>
+    /// <value>The default is 10 seconds. <see cref="Timeout.InfiniteTimeSpan"/> disables the timeout.</value>
+    /// <remarks>
+    /// The timeout detects tests that would otherwise wait forever. It does not apply while a debugger is attached.
+    /// </remarks>
     public TimeSpan StandstillTimeout { get; init; } = TimeSpan.FromSeconds(10);
 }

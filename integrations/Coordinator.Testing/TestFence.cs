@@ -3,15 +3,15 @@ using Coordinator.Client;
 namespace Coordinator.Testing;
 
 /// <summary>
-/// What a guarded resource does, in memory: it keeps the highest token that it has seen, and refuses lower ones, as
-/// <c>UPDATE … WHERE fence &lt;= @token</c> does. For stores that a test has in the place of the real ones. Thread-safe.
+/// An in-memory fence for the fake stores of a test. It records the highest token that it has seen and rejects lower
+/// tokens, like <c>UPDATE … WHERE fence &lt;= @token</c>. This class is thread-safe.
 /// </summary>
 public sealed class TestFence
 {
     private readonly Lock _gate = new();
     private long _highest;
 
-    /// <summary>Below this it refuses. 0: it has seen none.</summary>
+    /// <summary>Gets the token below which writes are rejected, or 0 if the fence has not seen a token yet.</summary>
     public long Highest
     {
         get
@@ -21,11 +21,24 @@ public sealed class TestFence
         }
     }
 
-    /// <returns>False: another holder has been here since, and the write must not happen.</returns>
+    /// <summary>Checks a fencing token and records it if it is accepted.</summary>
+    /// <param name="fencingToken">The token of the writer.</param>
+    /// <returns>
+    /// <see langword="true"/> if the write is allowed, or <see langword="false"/> if a later holder has already used
+    /// the fence.
+    /// </returns>
     public bool Admits(long fencingToken) => Admits(fencingToken, fencingToken);
 
-    /// <summary>The same; readers, and holders of one semaphore, hold together: each refuses only those before the first of them.</summary>
-    /// <inheritdoc cref="Admits(long)"/>
+    /// <summary>Checks a handle's fencing token and records its floor if the token is accepted.</summary>
+    /// <remarks>
+    /// Concurrent readers or semaphore holders do not reject each other. Each rejects only the holders that preceded
+    /// the earliest of them.
+    /// </remarks>
+    /// <param name="held">The handle of the writer.</param>
+    /// <returns>
+    /// <see langword="true"/> if the write is allowed, or <see langword="false"/> if a later holder has already used
+    /// the fence.
+    /// </returns>
     public bool Admits(HoldingHandle held)
     {
         ArgumentNullException.ThrowIfNull(held);

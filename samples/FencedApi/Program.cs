@@ -3,17 +3,18 @@ using Coordinator.Fences.Npgsql;
 using Coordinator.Hosting;
 using Npgsql;
 
-// Any number of instances ship orders. A carrier is called by one at a time, and only the last one that had the order's lock writes.
+// Any number of instances can ship orders. Only one instance at a time calls the carrier for an order, and only the
+// latest holder of the order's lock can write.
 //   export ConnectionStrings__Shop='Host=127.0.0.1;Username=shop;Password=…;Database=shop'
 //   curl -X POST http://127.0.0.1:5000/orders/42/ship
-// To see a late write refused, let a request pause between the carrier's answer and the write, take its lock away meanwhile, and ship
-// the order again:
+// To see the fence reject a late write, pause a request between the carrier's response and the write. Then force the
+// release of its lock and ship the order again:
 //   curl -X POST 'http://127.0.0.1:5000/orders/43/ship?pauseSeconds=30' &
-//   coordctl force-release orders/43 --reason 'a try'; curl -X POST http://127.0.0.1:5000/orders/43/ship
+//   coordctl force-release orders/43 --reason 'a test'; curl -X POST http://127.0.0.1:5000/orders/43/ship
 WebApplicationBuilder builder = WebApplication.CreateBuilder(args);
 builder.Services.AddCoordinatorClient(builder.Configuration.GetSection("Coordinator"));
 builder.Services.AddSingleton(NpgsqlDataSource.Create(builder.Configuration.GetConnectionString("Shop")
-    ?? throw new InvalidOperationException("Which database? Set ConnectionStrings__Shop.")));
+    ?? throw new InvalidOperationException("No database is configured. Set ConnectionStrings__Shop.")));
 WebApplication app = builder.Build();
 NpgsqlDataSource database = app.Services.GetRequiredService<NpgsqlDataSource>();
 await database.InstallFencesAsync();
@@ -26,12 +27,14 @@ app.MapPost("/orders/{id:int}/ship", async (int id, int? pauseSeconds, Coordinat
     using var working = CancellationTokenSource.CreateLinkedTokenSource(held.LostToken, stopping);
     try
     {
-        // A repeated request orders no second parcel. Whoever had the lock before can't write any more when this has been read.
+        // A repeated request does not order a second parcel. After this fenced read, earlier holders of the lock can no
+        // longer write.
         string? parcel = await ExecuteAsync(shop, held, working.Token, "SELECT parcel FROM shipment WHERE order_id = $1", id);
         if (parcel is null)
         {
             string ordered = await CallCarrierAsync(working.Token);
-            // As a process may be paused at any place. Nobody can tell it that its lock is lost: what it writes to has to refuse it.
+            // Simulates a process pause, which can happen anywhere. A paused process does not notice that its lock is
+            // lost, so the database must reject its write.
             await Task.Delay(TimeSpan.FromSeconds(pauseSeconds ?? 0), stopping);
             parcel = await ExecuteAsync(shop, held, stopping, "INSERT INTO shipment VALUES ($1, $2) RETURNING parcel", id, ordered);
         }
@@ -39,12 +42,12 @@ app.MapPost("/orders/{id:int}/ship", async (int id, int? pauseSeconds, Coordinat
     }
     catch (Exception e) when (e is FenceRefusedException || held.LostToken.IsCancellationRequested)
     {
-        return Results.Conflict($"Another instance has order {id} by now.");
+        return Results.Conflict($"Another instance has taken over order {id}.");
     }
 });
 await app.RunAsync();
 
-// A transaction of one statement, which begins with the lock's fence.
+// Runs one statement in a transaction that first asserts the lock's fence.
 static async Task<string?> ExecuteAsync(NpgsqlDataSource shop, LockHandle held, CancellationToken stopping, string sql, params object[] values)
 {
     await using NpgsqlConnection connection = await shop.OpenConnectionAsync(stopping);

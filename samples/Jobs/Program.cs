@@ -2,8 +2,9 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Microsoft.Extensions.Hosting;
 
-// Start it several times, beside a silo: each run of the report is made by one of them. End that one while it works, with kill -9, and another
-// one begins the report anew. "-- --Jobs:Report:Schedule='0 2 * * *'" makes it a nightly one.
+// Start a Coordinator server and several instances of this program. One instance executes each run of the report. Kill
+// that instance with kill -9 during a run, and another instance restarts the report. For a nightly report, pass "--
+// --Jobs:Report:Schedule='0 2 * * *'".
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 builder.Services.AddCoordinatorClient(builder.Configuration.GetSection("Coordinator"));
 builder.Services.AddScheduledJob<Report>("samples/report", builder.Configuration.GetSection("Jobs:Report"), job =>
@@ -20,7 +21,8 @@ internal sealed class Report : ScheduledJob
     {
         for (int page = 1; page <= 5; page++)
         {
-            // A store that refuses lower tokens than it has seen is safe from an instance that was paused here.
+            // A store that rejects tokens lower than the highest it has seen is protected from an instance that was
+            // paused here.
             Console.WriteLine($"Page {page} of the report for {run.ScheduledFor:T}, attempt {run.Attempt}, with token {run.FencingToken}");
             await Task.Delay(TimeSpan.FromSeconds(1), stopping);
         }

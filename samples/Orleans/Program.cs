@@ -8,8 +8,9 @@ using Orleans;
 using Orleans.Hosting;
 using Orleans.Runtime;
 
-// Start it in several terminals, beside a silo of Coordinator: as it is, then with "-- --port 11112", "-- --port 11113", …
-// All sell tickets through one grain. End the silo that has it, with Ctrl-C or kill -9, and it goes on in another one.
+// Start a Coordinator server, and then start this program in several terminals: first without arguments, then with "--
+// --port 11112", "-- --port 11113" and so on. All silos sell tickets through one grain. Stop the silo that hosts the
+// grain with Ctrl-C or kill -9, and the grain continues in another silo.
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 int port = builder.Configuration.GetValue("port", 11111);
 string coordinator = builder.Configuration["address"] ?? "http://127.0.0.1:7400";
@@ -29,8 +30,9 @@ internal sealed class BoxOffice(CoordinatorClient coordinator, ILocalSiloDetails
 {
     public async Task<string> SellAsync()
     {
-        // While a silo is in doubt, Orleans may have this grain twice. The lock has one holder, and a holder that was paused
-        // for too long is refused: somebody has put the next version meanwhile.
+        // While cluster membership is changing, Orleans can activate this grain twice. The lock has only one holder,
+        // and the version check rejects a holder that was paused for too long, because another holder has written the
+        // next version.
         await using LockHandle held = await coordinator.Locks.AcquireAsync("samples/tickets", TimeSpan.FromSeconds(10));
         ConfigEntry? sold = await coordinator.Configuration.GetAsync("samples/tickets");
         int number = (sold?.GetJson<int>() ?? 0) + 1;
@@ -52,7 +54,7 @@ internal sealed class Buyer(IGrainFactory grains) : BackgroundService
             }
             catch (Exception e) when (e is not OperationCanceledException)
             {
-                Console.WriteLine($"No ticket this time: {e.Message}");
+                Console.WriteLine($"No ticket was sold: {e.Message}");
             }
         }
     }

@@ -2,10 +2,11 @@ using System.ComponentModel.DataAnnotations;
 using Coordinator.Configuration;
 using Microsoft.Extensions.Options;
 
-// While it runs, change what it says:
-//   curl -X PUT http://127.0.0.1:7400/v1/config/samples/greeter/Greeting/Text -H 'Content-Type: text/plain' -d 'Good evening'
+// Change the greeting while the program is running:
+// curl -X PUT http://127.0.0.1:7400/v1/config/samples/greeter/Greeting/Text -H 'Content-Type: text/plain' -d 'Good
+// evening'
 //   curl http://127.0.0.1:5000
-// docs/releases.md has it checked before it is live.
+// To validate a change before it takes effect, see docs/releases.md.
 WebApplicationBuilder builder = WebApplication.CreateBuilder(args);
 builder.Configuration.AddCoordinator("samples/greeter/");
 builder.Services.AddOptions<Greeting>().BindConfiguration("Greeting").ValidateDataAnnotations();

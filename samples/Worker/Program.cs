@@ -2,7 +2,8 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Microsoft.Extensions.Hosting;
 
-// Start it several times: one of them counts. End that one, with Ctrl-C or kill -9, and another one goes on.
+// Start several instances of this program. Only one of them counts. Stop that instance with Ctrl-C or kill -9, and
+// another instance takes over.
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 builder.Services.AddCoordinatorClient(builder.Configuration.GetSection("Coordinator"));
 builder.Services.AddLeaderService<Counter>("samples/counter");

@@ -4,10 +4,12 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>How long nobody can write after the leader is gone: its process killed, or silent, as when its machine hangs.</summary>
+/// <summary>
+/// Measures how long writes are unavailable after the leader's process is killed or frozen, as when its machine hangs.
+/// </summary>
 internal static class FailoverBenchmark
 {
-    /// <summary>Before each fault, so that it doesn't meet what is left of the one before.</summary>
+    /// <summary>The recovery time before each failure, so that the previous failure does not affect it.</summary>
     private static readonly TimeSpan RestTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan SilenceTime = TimeSpan.FromSeconds(6);
@@ -18,7 +20,7 @@ internal static class FailoverBenchmark
             return 2;
         if (!OperatingSystem.IsLinux() || !Machine.HasEtcd)
         {
-            Console.Error.WriteLine($"failover needs Linux, and {EtcdCluster.Program} on the PATH (Debian and Ubuntu: apt-get install etcd-server).");
+            Console.Error.WriteLine($"failover requires Linux and {EtcdCluster.Program} on the PATH (Debian and Ubuntu: apt-get install etcd-server).");
             return 2;
         }
         return await StopSignals.RunAsync(stopped => RunAsync(rounds, stopped));

@@ -7,8 +7,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// A silo alone, which has all three peers, with as much as it is meant for, beside one with a tenth and one with nothing; and
-/// three silos with a peer each: what a silo needs, whether anybody notices its snapshots, and how long a restart takes.
+/// Measures memory use, write stalls during snapshots, and restart time with a large state. It runs a single silo with
+/// all three peers when empty, at 10% and at full capacity, and then three silos with one peer each.
 /// </summary>
 internal static class FillBenchmark
 {
@@ -69,10 +69,13 @@ internal static class FillBenchmark
         }
     }
 
-    /// <summary>Of each, on average.</summary>
+    /// <summary>Returns the average resident memory per silo in MiB.</summary>
     private static double MemoryOf(SiloUnderTest[] silos) => silos.Average(silo => ProcessTimes.ResidentBytes(silo.Pid)) / Mebibyte;
 
-    /// <summary>Until all are ready, and all peers have what the leader has: a silo is ready before, through the others.</summary>
+    /// <summary>
+    /// Waits until all silos are ready and all peers have caught up. Readiness alone is not enough, because a silo can
+    /// serve through the others before its peer has caught up.
+    /// </summary>
     private static async Task WholeAsync(SiloUnderTest[] silos)
     {
         await Task.WhenAll(silos.Select(silo => silo.ReadyAsync()));
@@ -84,12 +87,13 @@ internal static class FillBenchmark
             if (status.RootElement.GetProperty("groups")[0].GetProperty("votersCaughtUp").GetInt32() == Peers)
                 return;
             if (Stopwatch.GetElapsedTime(startedAt) > WholeTimeMax)
-                throw new InvalidOperationException($"Not all peers had caught up within {WholeTimeMax}.");
+                throw new InvalidOperationException($"Not all peers caught up within {WholeTimeMax}.");
             await Task.Delay(50);
         }
     }
 
-    /// <returns>The longest time that another client has waited for a write meanwhile.</returns>
+    /// <summary>Fills the cluster with keys and locks.</summary>
+    /// <returns>The longest write latency that a second client observed during the fill.</returns>
     private static async Task<TimeSpan> FillAsync(string address, int keys, int locks)
     {
         byte[] value = new byte[ValueBytes];
@@ -100,7 +104,10 @@ internal static class FillBenchmark
             () => watched.Configuration.PutAsync("bench/probe", value), ProbeInterval);
     }
 
-    /// <remarks>The sessions are opened over one connection: the .NET client would have one for each.</remarks>
+    /// <summary>
+    /// Writes the keys and acquires the locks. All sessions share one wire connection, because the .NET client would
+    /// open one connection per session.
+    /// </summary>
     private static async Task FillAsync(CoordinatorClient client, WireConnection connection, int keys, int locks, byte[] value)
     {
         await ShareAsync(keys, i => client.Configuration.PutAsync(KeyOf(i), value));
@@ -120,14 +127,14 @@ internal static class FillBenchmark
         });
     }
 
-    /// <summary>A silo that is ready has to know the last key, and who has the last lock.</summary>
+    /// <summary>Verifies that the restarted silo still has the last key and the last lock.</summary>
     private static async Task RequireAsync(string address, int keys, int locks)
     {
         if (keys == 0)
             return;
         await using CoordinatorClient client = new(address);
         if (await client.Configuration.GetAsync(KeyOf(keys - 1)) is null || await client.Locks.TryAcquireAsync(LockOf(locks - 1)) is not null)
-            throw new InvalidOperationException("The silo has lost what it was given.");
+            throw new InvalidOperationException("The silo lost keys or locks in the restart.");
     }
 
     private static string KeyOf(int i) => $"bench/{i:D8}";

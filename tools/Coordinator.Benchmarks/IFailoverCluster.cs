@@ -1,12 +1,14 @@
 namespace Coordinator.Benchmarks;
 
-/// <summary>Servers of which one leads, whose processes can be hurt.</summary>
+/// <summary>A cluster with a leader, whose server processes can be killed or paused.</summary>
 internal interface IFailoverCluster : IAsyncDisposable
 {
     Task<int> LeaderAsync(CancellationToken cancellationToken = default);
 
     int PidOf(int server);
 
-    /// <summary>Until it is ready again, on what it has stored; it may have ended before.</summary>
+    /// <summary>
+    /// Restarts a server with its stored data and waits until it is ready. The server may already have exited.
+    /// </summary>
     Task RestartAsync(int server);
 }

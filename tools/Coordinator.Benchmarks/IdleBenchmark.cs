@@ -5,11 +5,14 @@ using System.Text.Json;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// What a cluster costs in which nothing happens: three silos with a PostgreSQL each, once with one group and once with many.
+/// Measures the CPU and memory use of an idle cluster of three silos, each with its own PostgreSQL, first with one
+/// group and then with many.
 /// </summary>
 internal static class IdleBenchmark
 {
-    /// <summary>Until the start's work is done: the groups have come to rest, and the databases have tidied up.</summary>
+    /// <summary>
+    /// The time for startup work to finish, during which the groups quiesce and the databases complete their cleanup.
+    /// </summary>
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(60);
 
     private static readonly TimeSpan SpreadTimeMax = TimeSpan.FromMinutes(10);
@@ -24,24 +27,25 @@ internal static class IdleBenchmark
                 && (args[i] == "--groups" ? groups = number : args[i] == "--seconds" ? seconds = number : 0) != 0;
             if (!isNumber)
             {
-                Console.Error.WriteLine("idle takes --groups N and --seconds N (1 to 1024 each).");
+                Console.Error.WriteLine("idle accepts --groups N and --seconds N, each from 1 to 1024.");
                 return 2;
             }
         }
         if (!OperatingSystem.IsLinux())
         {
-            Console.Error.WriteLine("idle reads /proc, which only Linux has.");
+            Console.Error.WriteLine("idle requires Linux, because it reads /proc.");
             return 2;
         }
         Console.WriteLine($"{"groups",8} {"start s",9} {"spread s",9} {"silos % of a core",19} {"PostgreSQL % of a core",23} {"MiB a silo",12}");
         double one = await MeasureAsync(1, TimeSpan.FromSeconds(seconds));
         double many = await MeasureAsync(groups, TimeSpan.FromSeconds(seconds));
         if (groups > 1)
-            Console.WriteLine($"{(many - one) * 1024 / (groups - 1):F0} KiB for each peer, of which each silo has one a group");
+            Console.WriteLine($"{(many - one) * 1024 / (groups - 1):F0} KiB per peer (each silo has one peer per group)");
         return 0;
     }
 
-    /// <returns>Resident MiB of a silo, on average.</returns>
+    /// <summary>Measures an idle cluster with the given number of groups.</summary>
+    /// <returns>The average resident memory per silo in MiB.</returns>
     private static async Task<double> MeasureAsync(int groups, TimeSpan duration)
     {
         List<SiloUnderTest> silos = [];
@@ -74,7 +78,9 @@ internal static class IdleBenchmark
         }
     }
 
-    /// <summary>Until no silo leads two groups more than another: then no leader is moved any more.</summary>
+    /// <summary>
+    /// Waits until leader balancing has finished, which is when the leader counts of the silos differ by at most one.
+    /// </summary>
     private static async Task SpreadAsync(SiloUnderTest silo)
     {
         using var http = new HttpClient();

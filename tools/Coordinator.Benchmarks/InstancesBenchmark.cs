@@ -8,8 +8,8 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// What a lock costs the instance of an application that doesn't keep the log, where instances call each other, and where all goes through the
-/// database: in turn, on one server, so that both find the machine as busy.
+/// Measures lock latency on an application instance that is not the primary instance, with direct connections and with
+/// connections through the database. The two modes alternate on one server, so that they see the same background load.
 /// </summary>
 internal static class InstancesBenchmark
 {
@@ -19,7 +19,7 @@ internal static class InstancesBenchmark
     {
         if (NumberOption.Seconds.Parse("instances", args) is not { } seconds)
             return 2;
-        // For its private PostgreSQL.
+        // The silo is started only to provide a private PostgreSQL.
         await using SiloUnderTest silo = await SiloUnderTest.StartAsync();
         PostgresServer server = PostgresServer.FindAll(silo.DataFolder)[0];
         (InstanceConnections Way, IHost[] Instances, List<double> Took)[] ways =

@@ -8,8 +8,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// One link between two silos in this process, over loopback: small messages, appends of 128 bytes and of 64 KiB. A figure
-/// of both ends together, handshake apart.
+/// Measures the throughput of one loopback link between two silos in this process, with heartbeats and with appends of
+/// 128 bytes and 64 KiB. The result covers both ends and excludes the handshake.
 /// </summary>
 internal static class LinkBenchmark
 {
@@ -20,7 +20,7 @@ internal static class LinkBenchmark
         if (NumberOption.Seconds.Parse("links", args) is not { } seconds)
             return 2;
         long received = 0;
-        // The silo whose id comes first opens the link, so it has to know where the other one listens.
+        // The silo with the lower ID opens the link, so it needs the other silo's address.
         await using SiloLinks listener = Start("b", new LinkPeer("a", new Uri("ws://127.0.0.1:1")), () => Interlocked.Increment(ref received));
         await listener.StartAsync(CancellationToken.None);
         await using SiloLinks dialer = Start("a", new LinkPeer("b", new Uri($"ws://{listener.Address}")), () => 0);

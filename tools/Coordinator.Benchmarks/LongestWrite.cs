@@ -2,11 +2,12 @@ using System.Diagnostics;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>What a client notices of whatever else happens: how long its writes take, one after the other.</summary>
+/// <summary>Measures the longest latency of sequential writes while another activity runs.</summary>
 internal static class LongestWrite
 {
-    /// <param name="until">Writes go on until it has ended.</param>
-    /// <param name="pause">After each write.</param>
+    /// <summary>Writes repeatedly and returns the longest latency.</summary>
+    /// <param name="until">The task whose completion stops the writes.</param>
+    /// <param name="pause">The delay after each write.</param>
     public static async Task<TimeSpan> UntilAsync(Task until, Func<Task> write, TimeSpan pause = default)
     {
         TimeSpan longest = TimeSpan.Zero;

@@ -2,7 +2,10 @@ using Coordinator.Raft;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>Synchronous storage, messages delivered at once: nothing but the core's own work.</summary>
+/// <summary>
+/// An in-memory Raft cluster with synchronous storage and instant message delivery, which isolates the cost of the Raft
+/// core.
+/// </summary>
 internal sealed class MemoryCluster
 {
     private const long EntriesKept = 10_000;
@@ -32,7 +35,7 @@ internal sealed class MemoryCluster
     public void Commit(ReadOnlySpan<Proposal> proposals)
     {
         if (Leader.Propose(proposals) != ProposalResult.Appended)
-            throw new InvalidOperationException("The leader refused a proposal.");
+            throw new InvalidOperationException("The leader rejected a proposal.");
         Run();
         if (Leader.CommitIndex != Leader.LastIndex)
             throw new InvalidOperationException("A proposal was not committed.");

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>The one option of a benchmark that has but one.</summary>
+/// <summary>The numeric option of a benchmark that has only one option.</summary>
 internal sealed record NumberOption(string Name, int Default, int Min, int Max)
 {
     public static readonly NumberOption Entries = new("--entries", Default: 10_000_000, Min: 100_000, Max: 1_000_000_000);
@@ -10,7 +10,8 @@ internal sealed record NumberOption(string Name, int Default, int Min, int Max)
     public static readonly NumberOption Rounds = new("--rounds", Default: 5, Min: 1, Max: 1_000);
     public static readonly NumberOption Seconds = new("--seconds", Default: 3, Min: 1, Max: 600);
 
-    /// <returns>Null, after saying what is allowed, if the words are not understood.</returns>
+    /// <summary>Parses the arguments.</summary>
+    /// <returns>The value, or <see langword="null"/> after printing the usage if the arguments are invalid.</returns>
     public int? Parse(string command, string[] words)
     {
         if (words.Length == 0)
@@ -21,7 +22,7 @@ internal sealed record NumberOption(string Name, int Default, int Min, int Max)
             return number;
         }
 
-        Console.Error.WriteLine($"{command} takes {Name} N ({Min} to {Max}).");
+        Console.Error.WriteLine($"{command} accepts {Name} N, from {Min} to {Max}.");
         return null;
     }
 }

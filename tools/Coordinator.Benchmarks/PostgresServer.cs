@@ -4,13 +4,13 @@ using Npgsql;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>A private PostgreSQL server that silos have started, as its files describe it.</summary>
-/// <param name="Folder">Of the silo or of the peer that it is for.</param>
+/// <summary>A private PostgreSQL server that a silo started, as described by its files.</summary>
+/// <param name="Folder">The data folder of the silo or peer that the server belongs to.</param>
 internal sealed record PostgresServer(string Folder, int Pid, string SocketFolder, int Port)
 {
     /// <summary>
-    /// Those of a silo's data folder that run, or that were killed: first the silos' own, then one for each peer where
-    /// there are such.
+    /// Returns the running or killed servers of a silo's data folder. The main server comes first, followed by any
+    /// per-peer servers.
     /// </summary>
     public static PostgresServer[] FindAll(string dataFolder)
     {
@@ -19,7 +19,7 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
         return [.. peers.Order(StringComparer.Ordinal).Prepend(dataFolder).Select(Read).OfType<PostgresServer>()];
     }
 
-    /// <summary>By the role that the silos have, which may create databases.</summary>
+    /// <summary>Returns a connection string for the silos' role, which is allowed to create databases.</summary>
     public string ConnectionString(string database) => new NpgsqlConnectionStringBuilder
     {
         Host = SocketFolder.Length > 0 ? SocketFolder : "127.0.0.1",
@@ -31,13 +31,13 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
     }.ConnectionString;
 
     /// <summary>
-    /// Ends one that its silos have left behind, and removes its socket's folder, which stays when they had no time to stop it in
-    /// order.
+    /// Kills a server that its silos left running, and deletes its socket folder, which remains after an unclean
+    /// shutdown.
     /// </summary>
     public void Remove()
     {
         string commandLine = $"/proc/{Pid}/cmdline";
-        // The socket's folder is in no other server's command line: the process id may be somebody else's by now.
+        // The process ID may have been reused, so identify the server by its unique socket folder in the command line.
         if (SocketFolder.Length > 0 && File.Exists(commandLine) && File.ReadAllText(commandLine).Contains(SocketFolder, StringComparison.Ordinal))
         {
             using var process = Process.GetProcessById(Pid);
@@ -51,7 +51,7 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
     private static PostgresServer? Read(string folder)
     {
         string pidFile = Path.Combine(folder, "postgres", "cluster", "postmaster.pid");
-        // Pid, data folder, start time, port, socket folder.
+        // The lines are the pid, data folder, start time, port and socket folder.
         string[] lines = File.Exists(pidFile) ? File.ReadAllLines(pidFile) : [];
         return lines.Length < 5 ? null : new PostgresServer(
             folder, int.Parse(lines[0], CultureInfo.InvariantCulture), lines[4].Trim(), int.Parse(lines[3], CultureInfo.InvariantCulture));

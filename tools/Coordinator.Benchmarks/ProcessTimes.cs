@@ -4,12 +4,12 @@ using Coordinator.Grains;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>What Linux says of other processes.</summary>
+/// <summary>Reads the CPU and memory use of other processes from <c>/proc</c> on Linux.</summary>
 internal static class ProcessTimes
 {
     private const int TicksPerSecond = 100;
 
-    /// <summary>A process and its children, as of now.</summary>
+    /// <summary>Returns the IDs of a process and its current children.</summary>
     public static int[] Tree(int root) =>
     [
         root,
@@ -19,13 +19,13 @@ internal static class ProcessTimes
             .Where(pid => LinuxProcess.Stat(pid) is { } fields && int.Parse(fields[1], CultureInfo.InvariantCulture) == root),
     ];
 
-    /// <summary>Processor time of those that live, and of their children that have ended; user and system.</summary>
+    /// <summary>Returns the user and system CPU time of the live processes and their exited children.</summary>
     public static TimeSpan Of(IEnumerable<int> pids) => TimeSpan.FromSeconds(
         pids.Sum(pid => LinuxProcess.Stat(pid) is { } fields
             ? fields[11..15].Sum(ticks => double.Parse(ticks, CultureInfo.InvariantCulture))
             : 0) / TicksPerSecond);
 
-    /// <summary>How often each thread that lives was given a processor, by its folder.</summary>
+    /// <summary>Returns how often each live thread has been scheduled, keyed by its <c>/proc</c> folder.</summary>
     public static Dictionary<string, long> Switches(IEnumerable<int> pids)
     {
         Dictionary<string, long> switches = [];
@@ -38,7 +38,7 @@ internal static class ProcessTimes
             }
             catch (IOException)
             {
-                continue; // It has ended, or one of its threads: those that are missing now are not counted.
+                continue; // The process or one of its threads has exited. The remaining threads are not counted.
             }
         }
         return switches;
@@ -50,7 +50,10 @@ internal static class ProcessTimes
         return process.WorkingSet64;
     }
 
-    /// <summary>A server and its children: what each has for itself, and once the most that one of them shares.</summary>
+    /// <summary>
+    /// Returns the memory of a server and its children, which is the sum of their private memory plus the largest
+    /// shared amount.
+    /// </summary>
     public static long TreeBytes(int[] pids)
     {
         (long Own, long Shared)[] each = [.. pids.Select(Memory)];
@@ -61,14 +64,15 @@ internal static class ProcessTimes
     {
         try
         {
-            // VmSize RSS shared … in pages; shared: of files and of shared memory.
+            // The fields are the total, resident and shared size in pages. Shared pages include mapped files and shared
+            // memory.
             string[] pages = File.ReadAllText($"/proc/{pid}/statm").Split(' ');
             long resident = long.Parse(pages[1], CultureInfo.InvariantCulture), shared = long.Parse(pages[2], CultureInfo.InvariantCulture);
             return ((resident - shared) * Environment.SystemPageSize, shared * Environment.SystemPageSize);
         }
         catch (IOException)
         {
-            return default; // It has ended.
+            return default; // The process has exited.
         }
     }
 }

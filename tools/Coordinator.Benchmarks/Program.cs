@@ -29,40 +29,40 @@ return args switch
 static int Usage()
 {
     Console.Error.WriteLine("""
-        Coordinator.Benchmarks: figures, measured side by side in one run.
+        Coordinator.Benchmarks: side-by-side measurements in one run.
 
-          compare [OPTION VALUE]...                three silos of each host beside three members of etcd, and beside PostgreSQL
-                                                   alone: see docs/performance.md
-          smoke [--seconds N] [--listen ADDRESS]   acquire+release and put with 1 and 100 workers, through the client, against
-                                                   a silo of its own (or the one at ADDRESS): rate, p50 and p99
-          stages [--seconds N]                     where the time of a put goes in three silos of the Orleans host, with 1 and 100 workers:
-                                                   stages, messages, hand-overs between threads, and switches of the processor
-          raft [--seconds N]                       the bare core in memory: three nodes, 128-byte entries, batches beside the
-                                                   naive one-at-a-time loop
-          links [--seconds N]                      one link between two silos over loopback: heartbeats, and appends of 128
-                                                   bytes and of 64 KiB
-          idle [--groups N] [--seconds N]          three silos in which nothing happens, with one group and with N (default
-                                                   1000): processor time and memory
-          log [--entries N]                        bare fenced appends on three PostgreSQL servers, beside one group of three peers on them
-                                                   that is given N entries (default 10000000), and the size of its tables
-          state [--keys N]                         one peer's state in memory, with N keys (default 1000000), a tenth as many locks
-                                                   and a hundredth as many sessions, and with a tenth and a hundredth of all:
-                                                   memory, time for a change, and how long a snapshot stops the peer
-          fill [--keys N]                          a silo alone that is given N keys (default 1000000), a tenth as many held locks and a
-                                                   hundredth as many sessions, beside a tenth of all and beside nothing: memory, the longest
-                                                   wait for a write meanwhile, and the time of a restart
-          failover [--rounds N]                    the leader killed, and silent, N times each (default 5), in three silos of each host and
-                                                   three members of etcd: the longest time without an acknowledged write
-          rights [--host NAME] [--with WHAT]       locks and puts on three silos with TLS, with rights, or with both (default), beside three
-                                                   open ones that are alike otherwise, of the orleans (default) or cluster host
-          fairness [--host NAME]                   what nine tenants notice of a tenth that asks a hundred times its share, with a quota and
-                                                   without, on the orleans (default) or cluster host
-          locks [--rounds N]                       the same lock by DistributedLock.Postgres, by an application's own instances and by three silos:
-                                                   rate, connections, memory, and what is left of it when something dies; N rounds (default 5)
-          instances [--seconds N]                  locks of an application's second instance, which calls the first one directly, and asks it
+          compare [OPTION VALUE]...                compare three silos of each host with three etcd members and with plain
+                                                   PostgreSQL; see docs/performance.md
+          smoke [--seconds N] [--listen ADDRESS]   rate, p50 and p99 of acquire+release and put with 1 and 100 workers, through
+                                                   the client, against a new silo (or the one at ADDRESS)
+          stages [--seconds N]                     latency breakdown of a put on three Orleans silos, with 1 and 100 workers:
+                                                   stages, messages, thread handoffs and context switches
+          raft [--seconds N]                       the Raft core in memory with three nodes and 128-byte entries, batched and
+                                                   one entry at a time
+          links [--seconds N]                      one loopback link between two silos: heartbeats, and appends of 128 bytes
+                                                   and 64 KiB
+          idle [--groups N] [--seconds N]          CPU time and memory of three idle silos, with one group and with N groups
+                                                   (default 1000)
+          log [--entries N]                        raw fenced appends on three PostgreSQL servers, compared with a group of three peers
+                                                   that writes N entries (default 10000000), and the size of its tables
+          state [--keys N]                         memory, time per change and snapshot pause of one peer's state with N keys
+                                                   (default 1000000), N/10 locks and N/100 sessions, and at 10% and 1% of that
+                                                   size
+          fill [--keys N]                          memory, longest write latency and restart time of a single silo that is filled with
+                                                   N keys (default 1000000), N/10 held locks and N/100 sessions, compared with 10% of
+                                                   that size and with an empty silo
+          failover [--rounds N]                    longest time without an acknowledged write when the leader is killed or frozen,
+                                                   N times each (default 5), for three silos of each host and three etcd members
+          rights [--host NAME] [--with WHAT]       locks and puts on three silos with TLS, access control or both (default), compared with
+                                                   three unsecured silos, on the orleans (default) or cluster host
+          fairness [--host NAME]                   effect on nine tenants of a tenth that sends 100 times its share, with and without a
+                                                   quota, on the orleans (default) or cluster host
+          locks [--rounds N]                       the same lock with DistributedLock.Postgres, inside the application and on three silos:
+                                                   rate, connections, memory and behavior under failures; N rounds (default 5)
+          instances [--seconds N]                  lock latency on an application's second instance, with direct connections and
                                                    through the database
-          micro                                    single operations of the core in memory, by BenchmarkDotNet: time and
-                                                   allocated bytes
+          micro                                    time and allocations of single core operations in memory, measured with
+                                                   BenchmarkDotNet
         """);
     return 2;
 }

@@ -4,8 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// The bare core in memory: three nodes, 128-byte entries, from proposal to commit on the leader. Beside it the naive
-/// loop, which proposes one entry and waits for its commit.
+/// Measures the in-memory Raft core from proposal to commit on the leader, with three nodes and 128-byte entries.
+/// Batches are compared with a naive loop that proposes one entry and waits for its commit.
 /// </summary>
 internal static class RaftBenchmark
 {
@@ -16,7 +16,7 @@ internal static class RaftBenchmark
     {
         if (NumberOption.Seconds.Parse("raft", args) is not { } seconds)
             return 2;
-        Console.WriteLine($"{"entries a batch",16} {"entries/s",12} {"x naive",8} {"bytes/entry",12}");
+        Console.WriteLine($"{"entries/batch",16} {"entries/s",12} {"x naive",8} {"bytes/entry",12}");
         double naive = 0;
         foreach (int batch in BatchSizes)
         {

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// A server that a benchmark has started. It leads a process group of its own: Ctrl-C in a terminal reaches the benchmark
-/// alone, which stops its servers in order.
+/// A server process that a benchmark has started. It has its own process group, so Ctrl-C reaches only the benchmark,
+/// which then stops its servers gracefully.
 /// </summary>
 internal sealed class ServerProcess : IAsyncDisposable
 {
@@ -27,7 +27,7 @@ internal sealed class ServerProcess : IAsyncDisposable
 
     public bool HasExited => _process.HasExited;
 
-    /// <summary>The last that it has written, to both of its outputs.</summary>
+    /// <summary>The last lines that the process wrote to standard output and standard error.</summary>
     public string Output
     {
         get
@@ -37,13 +37,14 @@ internal sealed class ServerProcess : IAsyncDisposable
         }
     }
 
+    /// <summary>Starts a server process.</summary>
     /// <param name="ownVariables">
-    /// Environment variables that begin so configure the program: what the caller's shell has of them would change what is
-    /// measured, and is left out.
+    /// The prefixes of the environment variables that configure the server. Such variables are not inherited, because
+    /// they would affect the measurement.
     /// </param>
     public static ServerProcess Start(string program, IEnumerable<string> arguments, params string[] ownVariables)
     {
-        // setsid, of util-linux, execs here: the process keeps its id.
+        // setsid (from util-linux) calls exec here, so the process keeps its ID.
         ProcessStartInfo start = OperatingSystem.IsLinux()
             ? new ProcessStartInfo("setsid", [program, .. arguments])
             : new ProcessStartInfo(program, arguments);
@@ -74,7 +75,7 @@ internal sealed class ServerProcess : IAsyncDisposable
         await kill.WaitForExitAsync();
     }
 
-    /// <summary>In order, or, if that takes too long, at once.</summary>
+    /// <summary>Stops the process gracefully, and kills it if that takes too long.</summary>
     public async Task StopAsync()
     {
         if (_process.HasExited)
@@ -87,7 +88,7 @@ internal sealed class ServerProcess : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            Console.Error.WriteLine($"Process {_process.Id} did not stop within {StopTimeMax.TotalSeconds} s, and is killed.");
+            Console.Error.WriteLine($"Process {_process.Id} did not stop within {StopTimeMax.TotalSeconds} s. Killing it.");
             _process.Kill(entireProcessTree: true);
             await _process.WaitForExitAsync();
         }

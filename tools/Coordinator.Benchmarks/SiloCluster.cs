@@ -6,7 +6,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>Three silos of one cluster, each of whose peers has a PostgreSQL server of its own.</summary>
+/// <summary>A cluster of three silos in which each peer has its own PostgreSQL server.</summary>
 internal sealed class SiloCluster : IFailoverCluster
 {
     private const int Silos = 3;
@@ -28,14 +28,16 @@ internal sealed class SiloCluster : IFailoverCluster
 
     public PostgresServer[] Servers => [.. _silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder))];
 
-    /// <summary>Those that the peers store in.</summary>
+    /// <summary>The PostgreSQL servers that store the peers.</summary>
     public PostgresServer[] PeerServers => _isOrleans ? Servers[1..] : Servers;
 
     /// <inheritdoc cref="StartAsync(bool, ClusterSecurity, CancellationToken)"/>
     public static Task<SiloCluster> StartAsync(bool isOrleans, CancellationToken cancellationToken) =>
         StartAsync(isOrleans, ClusterSecurity.None, cancellationToken);
 
-    /// <summary>Done when each silo has a peer, all have caught up, and one leads.</summary>
+    /// <summary>
+    /// Starts a cluster, and waits until each silo has a peer, all peers have caught up, and there is a leader.
+    /// </summary>
     public static async Task<SiloCluster> StartAsync(bool isOrleans, ClusterSecurity security, CancellationToken cancellationToken)
     {
         SiloCluster cluster = new(isOrleans, security);
@@ -58,7 +60,7 @@ internal sealed class SiloCluster : IFailoverCluster
         }
     }
 
-    /// <summary>Silos of the cluster host, which have yet to get ready.</summary>
+    /// <summary>Starts the silos of a cluster host without waiting for them to become ready.</summary>
     public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, ClusterSecurity.None, new HttpClient());
 
     /// <inheritdoc cref="BeginLinked(int)"/>
@@ -82,7 +84,7 @@ internal sealed class SiloCluster : IFailoverCluster
             SiloUnderTest.Begin(address.Url, http, [.. common, "--Coordinator:Cluster:SiloId", $"silo{i}"]))];
     }
 
-    /// <summary>The addresses of all silos, the one first whose peer leads.</summary>
+    /// <summary>Returns the addresses of all silos, with the leader's silo first.</summary>
     public async Task<string[]> AddressesAsync(CancellationToken cancellationToken)
     {
         using JsonDocument status = await StatusAsync(cancellationToken);
@@ -96,8 +98,8 @@ internal sealed class SiloCluster : IFailoverCluster
         return [.. _silos.Select(silo => silo.Address).OrderBy(address => address != url)];
     }
 
-    /// <summary>For a client that calls the leader first.</summary>
-    /// <param name="identity">Who it is, where callers are asked.</param>
+    /// <summary>Returns options for a client that connects to the leader first.</summary>
+    /// <param name="identity">The client's identity, if authentication is enabled.</param>
     public async Task<CoordinatorClientOptions> ClientOptionsAsync(string identity, CancellationToken cancellationToken) => new()
     {
         Endpoints = await AddressesAsync(cancellationToken),
@@ -105,11 +107,13 @@ internal sealed class SiloCluster : IFailoverCluster
         Token = _security.AsksWhoCalls ? await BenchmarkPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
     };
 
-    /// <summary>Rights as a company of some dozens of services has them; from now on changes are audited too.</summary>
+    /// <summary>
+    /// Installs a realistic access policy for a few dozen services. This also enables auditing of changes.
+    /// </summary>
     public Task PutPolicyAsync(CancellationToken cancellationToken) =>
         BenchmarkPolicy.PutAsync(_http, _silos[0].Address, cancellationToken);
 
-    /// <summary>Which silo has the leading peer, as the others tell it.</summary>
+    /// <summary>Returns the index of the leader's silo according to the cluster status.</summary>
     public async Task<int> LeaderAsync(CancellationToken cancellationToken = default)
     {
         string leader = (await AddressesAsync(cancellationToken))[0];
@@ -126,7 +130,8 @@ internal sealed class SiloCluster : IFailoverCluster
 
     public async ValueTask DisposeAsync()
     {
-        // They share PostgreSQL servers, which end with the last of them: data go when all have stopped.
+        // Stop all silos before deleting any data, because they share PostgreSQL servers that stop only with the last
+        // silo.
         await Task.WhenAll(_silos.Select(silo => silo.StopAsync()));
         foreach (SiloUnderTest silo in _silos)
             await silo.DisposeAsync();
@@ -143,13 +148,13 @@ internal sealed class SiloCluster : IFailoverCluster
                 _http,
                 ["--Coordinator:Host", "Orleans", "--Coordinator:Orleans:SiloName", $"silo{i}",
                  "--Coordinator:Orleans:PrivateDatabases", $"{Silos}", .. join, .. _security.OptionsOf(isOrleans: true)]));
-            // The first one makes what the others join.
+            // The first silo creates the cluster that the others join.
             if (i == 0)
                 await _silos[0].ReadyAsync(cancellationToken);
         }
     }
 
-    /// <summary>Of the one silo that is asked for the status.</summary>
+    /// <summary>Uses the operator token of the silo that is queried for the status.</summary>
     private void UseOperatorToken() => _http.DefaultRequestHeaders.Authorization =
         new AuthenticationHeaderValue("Bearer", File.ReadAllText(Path.Combine(_silos[0].DataFolder, "operator.token")).Trim());
 
@@ -159,7 +164,7 @@ internal sealed class SiloCluster : IFailoverCluster
         while (!await IsSpreadAsync(cancellationToken))
         {
             if (Stopwatch.GetElapsedTime(startedAt) > SpreadTimeMax)
-                throw new InvalidOperationException($"The silos did not have a peer each within {SpreadTimeMax}.");
+                throw new InvalidOperationException($"The peers were not spread over all silos within {SpreadTimeMax}.");
             await Task.Delay(200, cancellationToken);
         }
     }

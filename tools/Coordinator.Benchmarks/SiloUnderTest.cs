@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>A silo of its own process on fresh data, with a private PostgreSQL; gone without a trace when disposed.</summary>
+/// <summary>
+/// A silo in its own process with a new data folder and a private PostgreSQL. Disposing it stops the silo and deletes
+/// its data.
+/// </summary>
 internal sealed class SiloUnderTest : IAsyncDisposable
 {
     private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(120);
@@ -30,7 +33,10 @@ internal sealed class SiloUnderTest : IAsyncDisposable
 
     public string DataFolder => Path.Combine(_folder, "data");
 
-    /// <summary>Where the build puts the silo, beside these benchmarks: without the packages that only they need.</summary>
+    /// <summary>
+    /// The path of the silo assembly. It prefers the silo's own build output, which lacks the packages that only the
+    /// benchmarks need.
+    /// </summary>
     private static string Program
     {
         get
@@ -56,24 +62,26 @@ internal sealed class SiloUnderTest : IAsyncDisposable
         }
     }
 
-    /// <param name="options">More of the command line.</param>
+    /// <summary>Starts a silo without waiting for it to become ready.</summary>
+    /// <param name="options">Additional command-line arguments.</param>
     public static SiloUnderTest Begin(string address, params string[] options) => Begin(address, Plain, options);
 
-    /// <inheritdoc cref="Begin(string, string[])"/>
-    /// <param name="http">One that believes the silo's certificate.</param>
+    /// <inheritdoc cref="Begin(string,string[])"/>
+    /// <param name="http">A client that trusts the silo's certificate.</param>
     public static SiloUnderTest Begin(string address, HttpClient http, params string[] options) => new(CreateFolder(), address, http, options);
 
-    /// <summary>A new one for the data of a silo or of a private PostgreSQL.</summary>
+    /// <summary>Creates a temporary folder for the data of a silo or a private PostgreSQL.</summary>
     public static string CreateFolder()
     {
         string folder = Directory.CreateTempSubdirectory("coordinator-benchmark-").FullName;
-        // PostgreSQL's user has to enter it, or the cluster would be kept elsewhere and stay behind.
+        // The PostgreSQL user must be able to enter the folder. Otherwise, its cluster would be stored elsewhere and
+        // not be deleted.
         if (!OperatingSystem.IsWindows())
             File.SetUnixFileMode(folder, (UnixFileMode)0b111_101_101);
         return folder;
     }
 
-    /// <summary>Until it is ready again, on what it has stored.</summary>
+    /// <summary>Restarts the silo with its stored data and waits until it is ready.</summary>
     public async Task RestartAsync()
     {
         await StopAsync();
@@ -82,7 +90,10 @@ internal sealed class SiloUnderTest : IAsyncDisposable
         await ReadyAsync();
     }
 
-    /// <summary>Ends it; its data stay until it is disposed. Of silos that share a PostgreSQL all have to be stopped before.</summary>
+    /// <summary>
+    /// Stops the silo and keeps its data until disposal. Silos that share a PostgreSQL must all be stopped before any
+    /// is disposed.
+    /// </summary>
     public async Task StopAsync()
     {
         if (!_process.HasExited)
@@ -105,9 +116,9 @@ internal sealed class SiloUnderTest : IAsyncDisposable
         while (!await IsReadyAsync(cancellationToken))
         {
             if (_process.HasExited)
-                throw new InvalidOperationException($"The silo has ended:\n{_process.Output}");
+                throw new InvalidOperationException($"The silo exited:\n{_process.Output}");
             if (Stopwatch.GetElapsedTime(startedAt) > StartTimeMax)
-                throw new InvalidOperationException($"The silo did not get ready within {StartTimeMax}:\n{_process.Output}");
+                throw new InvalidOperationException($"The silo did not become ready within {StartTimeMax}:\n{_process.Output}");
             await Task.Delay(50, cancellationToken);
         }
     }

@@ -3,7 +3,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>A first look at the whole path: client, connection, leader, quorum, PostgreSQL.</summary>
+/// <summary>A quick end-to-end benchmark of the client, connection, leader, quorum and PostgreSQL.</summary>
 internal static class SmokeBenchmark
 {
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(2);
@@ -12,7 +12,7 @@ internal static class SmokeBenchmark
     {
         if (!TryParse(args, out TimeSpan duration, out string? address))
         {
-            Console.Error.WriteLine("smoke takes --seconds N (1 to 600) and --listen ADDRESS.");
+            Console.Error.WriteLine("smoke accepts --seconds N (1 to 600) and --listen ADDRESS.");
             return 2;
         }
         await using SiloUnderTest? own = address is null ? await SiloUnderTest.StartAsync() : null;
@@ -26,7 +26,7 @@ internal static class SmokeBenchmark
             });
         }
         AcquireOptions kept = new() { Wait = TimeSpan.FromSeconds(30), KeepAfterRelease = true };
-        await MeasureAsync("kept after it", workers: 1, duration, async worker =>
+        await MeasureAsync("cached lock", workers: 1, duration, async worker =>
         {
             await using LockHandle handle = await client.Locks.AcquireAsync($"bench/kept/{worker}", kept);
         });
@@ -52,7 +52,7 @@ internal static class SmokeBenchmark
         double seconds = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
         long[] all = [.. samples.SelectMany(sample => sample).Order()];
         if (all.Length == 0)
-            throw new InvalidOperationException($"{name}: not one operation ended in {duration}.");
+            throw new InvalidOperationException($"{name}: no operation completed within {duration}.");
         Console.WriteLine(
             $"{name,-16} {workers,8} {all.Length / seconds,10:F0} {At(all, 0.50),8:F2} {At(all, 0.99),8:F2} "
             + $"{At(all, 1),8:F2} {all.Length,9}");
@@ -74,7 +74,7 @@ internal static class SmokeBenchmark
         })));
     }
 
-    /// <summary>Milliseconds at a quantile of sorted samples.</summary>
+    /// <summary>Returns a quantile of the sorted samples in milliseconds.</summary>
     private static double At(long[] sorted, double quantile) =>
         sorted[(int)Math.Min(sorted.Length - 1, quantile * sorted.Length)] * 1000.0 / Stopwatch.Frequency;
 

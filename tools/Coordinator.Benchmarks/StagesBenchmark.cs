@@ -3,7 +3,10 @@ using Coordinator.Benchmarks.Compare;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>Where the time of a put goes, by what the silos' metrics and Linux count meanwhile. Means, so that the stages add up.</summary>
+/// <summary>
+/// Breaks down the latency of a put using the silos' metrics and Linux counters. It reports means, so that the stages
+/// add up to the total.
+/// </summary>
 internal static class StagesBenchmark
 {
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(40);
@@ -15,7 +18,7 @@ internal static class StagesBenchmark
             return 2;
         if (!OperatingSystem.IsLinux())
         {
-            Console.Error.WriteLine("stages reads /proc, which only Linux has.");
+            Console.Error.WriteLine("stages requires Linux, because it reads /proc.");
             return 2;
         }
         return await StopSignals.RunAsync(stopped => RunAsync(TimeSpan.FromSeconds(seconds), stopped));
@@ -42,33 +45,34 @@ internal static class StagesBenchmark
         }
     }
 
-    /// <param name="rise">Of a metric of a silo; the first is the leader's.</param>
+    /// <summary>Prints the breakdown of one row.</summary>
+    /// <param name="rise">Returns the increase of a metric on a silo. Silo 0 hosts the leader.</param>
     private static void Print(Row row, Figures figures, long switches, Func<int, string, double> rise)
     {
         double Mean(int silo, string name) => rise(silo, $"{name}_sum") / rise(silo, $"{name}_count");
         double puts = rise(0, "coordinator_command_commit_duration_seconds_count");
-        string Each(string name) => $"{rise(0, name) / puts:F2} in the leader's silo, {(rise(1, name) + rise(2, name)) / 2 / puts:F2} in a follower's";
+        string Each(string name) => $"{rise(0, name) / puts:F2} on the leader's silo, {(rise(1, name) + rise(2, name)) / 2 / puts:F2} on each follower's";
         double whole = 1000 * row.Workers / figures.OpsPerSecond;
         double inbox = 1000 * Mean(0, "coordinator_command_queue_duration_seconds");
         double commit = 1000 * Mean(0, "coordinator_command_commit_duration_seconds");
         Console.WriteLine($"""
 
-            {row.Workers} workers, {figures.OpsPerSecond:F0} puts a second. One put:
-              {whole - inbox - commit,6:F2} ms  client, both ways of the connection, and the silo's interface
-              {inbox,6:F2} ms  the inbox of the leader's loop
-              {commit,6:F2} ms  until a majority has it on disk, and the leader has applied it
-              {whole,6:F2} ms  in all
-              a write of the leader to PostgreSQL: {1000 * Mean(0, "coordinator_storage_write_duration_seconds"):F2} ms, {Mean(0, "coordinator_storage_write_entries"):F1} entries
+            {row.Workers} workers, {figures.OpsPerSecond:F0} puts per second. Per put:
+              {whole - inbox - commit,6:F2} ms  client, network round trip and request handling
+              {inbox,6:F2} ms  queued in the inbox of the leader's loop
+              {commit,6:F2} ms  commit by a majority and apply on the leader
+              {whole,6:F2} ms  total
+              leader's write to PostgreSQL: {1000 * Mean(0, "coordinator_storage_write_duration_seconds"):F2} ms, {Mean(0, "coordinator_storage_write_entries"):F1} entries
               messages sent: {Each("coordinator_peer_messages_total")}
-              hand-overs through the thread pool: {Each("dotnet_thread_pool_work_item_count_total")}
-              switches of a processor to a thread of a silo: {switches / puts:F1}
+              thread pool work items: {Each("dotnet_thread_pool_work_item_count_total")}
+              context switches of silo threads: {switches / puts:F1}
               processor time: {string.Join(", ", figures.ProcessorSeconds.Select(one => $"{one.Key} {one.Value * 100:F0} µs"))}
             """);
     }
 
     private static async Task<Dictionary<string, double>[]> ReadMetricsAsync(HttpClient http, string[] addresses, CancellationToken stopped)
     {
-        // A silo may answer with what it has collected a moment ago.
+        // Wait first, because a silo can return briefly cached metrics.
         await Task.Delay(TimeSpan.FromSeconds(1), stopped);
         return await Task.WhenAll(addresses.Select(async address => (await http.GetStringAsync(new Uri($"{address}/metrics"), stopped))
             .Split('\n').Select(line => line.Split(' ')).Where(words => words is [var name, _] && name != "#" && !name.Contains('{'))

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>What a peer's state costs as it grows: ten times as much of everything should cost ten times as much.</summary>
+/// <summary>Measures how the cost of a peer's state scales with its size. The cost should grow linearly.</summary>
 internal static class StateBenchmark
 {
     private const int ValueBytes = 100;
@@ -29,7 +29,7 @@ internal static class StateBenchmark
         return 0;
     }
 
-    /// <summary>As in a silo that runs for a while, where all of this has been compiled to the end.</summary>
+    /// <summary>Runs the code until it is fully JIT-optimized, as in a long-running silo.</summary>
     private static void WarmUp()
     {
         (CoordinationState state, _) = Fill(NumberOption.Keys.Min);
@@ -50,7 +50,7 @@ internal static class StateBenchmark
         double changeUs = Stopwatch.GetElapsedTime(startedAt).TotalMicroseconds / changes;
         double memory = (GC.GetTotalMemory(forceFullCollection: true) - before) / Mebibyte;
 
-        // As a peer does it from the second snapshot on: it knows about how long it will be.
+        // Pass the expected size, as a peer does from its second snapshot onward.
         int expected = state.Freeze().BeginningBytes;
         startedAt = Stopwatch.GetTimestamp();
         FrozenState frozen = state.Freeze(expected);
@@ -63,7 +63,7 @@ internal static class StateBenchmark
         CoordinationState read = CoordinationState.ReadSnapshot(bytes.WrittenMemory);
         double readMs = Stopwatch.GetElapsedTime(startedAt).TotalMilliseconds;
         if (read.Hash != state.Hash)
-            throw new InvalidOperationException("What was read is not what was written.");
+            throw new InvalidOperationException("The state that was read from the snapshot differs from the original.");
         Console.WriteLine(
             $"{keys,9} {keys / 10,8} {keys / 10 / LocksPerSession,9} {changeUs,10:F1} {memory,11:F0} {stoppedMs,11:F1} {writtenMs,11:F0} "
             + $"{bytes.WrittenCount / Mebibyte,13:F0} {readMs,8:F0}");
@@ -79,7 +79,7 @@ internal static class StateBenchmark
             effects.Clear();
             ApplyResult applied = state.Apply(state.AppliedIndex + 1, new Term(1), ++changes, command, effects);
             if (applied.Result is not { Error: ErrorCode.Ok })
-                throw new InvalidOperationException($"Refused: {applied.Result}");
+                throw new InvalidOperationException($"The command was rejected: {applied.Result}");
             return state.AppliedIndex;
         }
         for (int i = 0; i < keys; i++)

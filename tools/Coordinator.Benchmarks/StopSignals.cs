@@ -3,13 +3,15 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Ctrl-C and the like end a benchmark in order: its servers lead process groups of their own, and would stay behind with their data.
+/// Stops a benchmark gracefully on Ctrl-C and similar signals. Its servers have their own process groups and would
+/// otherwise be left running with their data.
 /// </summary>
 internal static class StopSignals
 {
-    // What a shell expects of a program that Ctrl-C has ended.
+    // The conventional exit code after Ctrl-C.
     private const int ExitCode = 130;
 
+    /// <summary>Runs a benchmark with a token that is canceled by a stop signal.</summary>
     /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(Func<CancellationToken, Task<int>> benchmark)
     {
@@ -28,7 +30,7 @@ internal static class StopSignals
         }
         catch (Exception) when (stopped.IsCancellationRequested)
         {
-            Console.Error.WriteLine("\nStopped; the servers are gone.");
+            Console.Error.WriteLine("\nCanceled. The servers have been stopped.");
             return ExitCode;
         }
         finally

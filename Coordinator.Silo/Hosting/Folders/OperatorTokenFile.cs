@@ -6,26 +6,30 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The operator's token, in the data folder: whoever can read that may do everything anyway. Made at the first start.
+/// The file that holds the operator token. It is created at the first start in the data folder, whose readers already
+/// have full access.
 /// </summary>
 internal static class OperatorTokenFile
 {
     private const string FileName = "operator.token";
 
-    /// <summary>A shorter text could be guessed.</summary>
+    /// <summary>The minimum token length. A shorter token could be guessed.</summary>
     public const int CharactersMin = 20;
 
     public static string PathIn(string dataFolder) => Path.Combine(dataFolder, FileName);
 
-    /// <summary>The options with the token and its file. A file that they name has to be there.</summary>
-    /// <exception cref="StartupException">It cannot be read or written.</exception>
+    /// <summary>
+    /// Returns the options with the token and its path filled in. An explicitly configured file must exist.
+    /// </summary>
+    /// <exception cref="StartupException">The file cannot be read or written.</exception>
     public static CoordinatorOptions ReadOrMake(CoordinatorOptions options)
     {
         string path = options.OperatorTokenPath ?? PathIn(options.DataFolder);
         return options with { OperatorToken = ReadOrMake(path, mayMake: options.OperatorTokenPath is null), OperatorTokenPath = path };
     }
 
-    /// <exception cref="StartupException">It cannot be used.</exception>
+    /// <summary>Reads the token from an existing file.</summary>
+    /// <exception cref="StartupException">The file cannot be read or the token is too short.</exception>
     public static string Read(string path) => ReadOrMake(path, mayMake: false);
 
     private static string ReadOrMake(string path, bool mayMake)
@@ -34,18 +38,18 @@ internal static class OperatorTokenFile
         {
             if (mayMake && DurableFile.Read(path) is null)
                 DurableFile.WriteSecret(path, AccessTokenCache.NewToken() + "\n");
-            // As text: editors save it with a byte-order mark, in UTF-16, and with a line end.
+            // Read the file as text, because editors may add a byte order mark or a line break, or save it as UTF-16.
             string token = SettingText.Clean(File.ReadAllText(path));
             return token.Length >= CharactersMin
                 ? token
                 : throw new StartupException(
                     ExitCode.BadOptions,
-                    $"{path} has a token of {token.Length} characters; it has to have at least {CharactersMin}."
-                    + (mayMake ? " Delete the file: the next start makes a new one." : ""));
+                    $"The operator token in {path} has {token.Length} characters, but at least {CharactersMin} are required."
+                    + (mayMake ? " Delete the file to generate a new token at the next start." : ""));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new StartupException(ExitCode.Failed, $"The operator's token in {path} cannot be used: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Cannot use the operator token file {path}: {e.Message}", e);
         }
     }
 }

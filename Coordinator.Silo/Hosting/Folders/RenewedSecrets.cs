@@ -3,12 +3,14 @@ using Coordinator.Installation;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Reads the files of secrets again while the silo runs: the operator's token, the keys for secret values, and what silos know each
-/// other by. Invariant: a file that is away or of no use changes nothing, and is told of once. (One that is written in steps
-/// counts after each of them, if it is of use then.)
+/// Reloads the secret files while the silo runs: the operator token, the encryption keys and the cluster secrets.
 /// </summary>
-/// <param name="options">As the silo has been started with.</param>
-/// <param name="take">Called by one thread at a time, with all options.</param>
+/// <remarks>
+/// A missing or invalid file changes nothing and is logged once. If a file is written in several steps, each valid
+/// intermediate state takes effect.
+/// </remarks>
+/// <param name="options">The options at startup.</param>
+/// <param name="take">Receives the complete updated options. Calls do not overlap.</param>
 internal sealed class RenewedSecrets(CoordinatorOptions options, Action<CoordinatorOptions> take, ILogger logger, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
@@ -43,7 +45,7 @@ internal sealed class RenewedSecrets(CoordinatorOptions options, Action<Coordina
             }
             catch (Exception e) when (e is StartupException or FormatException or IOException or UnauthorizedAccessException)
             {
-                // Not at first sight: it may be half written.
+                // Log a problem only when it is seen twice, because the file may be partially written.
                 if (file.Problem == e.Message && !file.IsTold)
                     logger.SecretRefused(file.Path, e.Message);
                 file.IsTold = file.Problem == e.Message;
@@ -61,11 +63,11 @@ internal sealed class RenewedSecrets(CoordinatorOptions options, Action<Coordina
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The silo stops.
+            // The silo is stopping.
         }
     }
 
-    /// <summary>Each gives the same options back as long as its file says the same.</summary>
+    /// <summary>Lists the files to reload. Each reader returns equal options while its file is unchanged.</summary>
     private static IEnumerable<SecretFile> FilesOf(CoordinatorOptions options)
     {
         if (options.OperatorTokenPath is { } token)
@@ -85,7 +87,7 @@ internal sealed class RenewedSecrets(CoordinatorOptions options, Action<Coordina
         some.Count == others.Count && some.Zip(others).All(pair => pair.First.Span.SequenceEqual(pair.Second.Span));
 
     private static ClusterSecret Read(string path) => ClusterSecret.OfFile(path) is { IsShort: false } secret
-        ? secret : throw new FormatException("it is too short for a secret.");
+        ? secret : throw new FormatException("the secret is too short.");
 
     private sealed class SecretFile(string path, Func<CoordinatorOptions, CoordinatorOptions> read)
     {

@@ -2,12 +2,14 @@ using System.Globalization;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>How much room the disk of a folder has.</summary>
+/// <summary>The free and total space of the disk that contains a folder.</summary>
 internal readonly record struct DiskSpace(long FreeBytes, long SizeBytes)
 {
     private const long Gibibyte = 1L << 30;
 
-    /// <summary>Enough for days of a log that is written at full speed; on a small disk a tenth of it.</summary>
+    /// <summary>
+    /// Enough free space for days of log writes at full speed. On a small disk, a tenth of its size is enough.
+    /// </summary>
     private const long EnoughBytes = 5 * Gibibyte;
 
     private const int EnoughParts = 10;
@@ -18,10 +20,11 @@ internal readonly record struct DiskSpace(long FreeBytes, long SizeBytes)
 
     public string Size => Describe(SizeBytes);
 
-    /// <exception cref="IOException">It cannot be looked at.</exception>
+    /// <summary>Measures the disk that contains the folder.</summary>
+    /// <exception cref="IOException">The disk cannot be queried.</exception>
     public static DiskSpace Of(string folder)
     {
-        // Windows knows disks by their roots alone; elsewhere any folder of a disk stands for it.
+        // Windows identifies a disk by its root. Other systems accept any folder on the disk.
         DriveInfo disk = new(OperatingSystem.IsWindows() ? Path.GetPathRoot(folder)! : folder);
         return new DiskSpace(disk.AvailableFreeSpace, disk.TotalSize);
     }

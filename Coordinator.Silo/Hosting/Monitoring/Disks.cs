@@ -3,17 +3,18 @@ using System.Diagnostics;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Looks at disks, each on a thread of its own: a share whose server is gone may never answer, and whoever asked would wait as long.
-/// Invariant: there is one look at a folder at a time. Thread-safe.
+/// Queries disk space on dedicated threads, because a query to an unreachable network share can block forever.
 /// </summary>
-/// <param name="look">In place of <see cref="DiskSpace.Of"/>, for tests.</param>
+/// <remarks>At most one query per folder runs at a time. This type is thread-safe.</remarks>
+/// <param name="look">Replaces <see cref="DiskSpace.Of"/> in tests.</param>
 internal sealed class Disks(Func<string, DiskSpace>? look = null)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<string, (Task<DiskSpace> Answer, long Since)> _looks = new(StringComparer.Ordinal);
 
-    /// <exception cref="IOException">It cannot be looked at, or does not answer.</exception>
+    /// <summary>Measures the disk that contains the folder.</summary>
+    /// <exception cref="IOException">The disk cannot be queried or does not respond.</exception>
     public DiskSpace Of(string folder)
     {
         (Task<DiskSpace> Answer, long Since) looking;
@@ -29,6 +30,6 @@ internal sealed class Disks(Func<string, DiskSpace>? look = null)
         TimeSpan left = Patience - Stopwatch.GetElapsedTime(looking.Since);
         return Task.WaitAny([looking.Answer], left > TimeSpan.Zero ? left : TimeSpan.Zero) == 0
             ? looking.Answer.GetAwaiter().GetResult()
-            : throw new IOException("it does not answer. If it is a share, its server may be gone.");
+            : throw new IOException("the disk is not responding. If it is a network share, its file server may be unavailable.");
     }
 }

@@ -9,17 +9,21 @@ using ProgramVersion = Coordinator.Grains.ProgramVersion;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Looks once a minute at what hurts later: disks, clocks, the certificate, rights, the databases' settings, large configurations, backups. Logs
-/// when something begins and ends, and keeps the list for the status page. It never throws: a silo serves on without it.
+/// Checks once a minute for developing problems with disks, clocks, the certificate, permissions, database settings,
+/// configuration size and backups.
 /// </summary>
-/// <param name="folders">Those that are written to.</param>
-/// <param name="certificate">Null: there is none.</param>
+/// <remarks>
+/// Logs when a problem begins and ends, and maintains the list for the status page. The checks never throw, because the
+/// silo can serve without them.
+/// </remarks>
+/// <param name="folders">The folders that the silo writes to.</param>
+/// <param name="certificate">The server certificate, or null if there is none.</param>
 internal sealed class SiloWarningChecks(
     IReadOnlyList<string> folders, ServerCertificate? certificate, SiloWarnings warnings, ILogger logger, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
-    /// <summary>Whoever waits for longer has been forgotten, or waits for somebody who hangs.</summary>
+    /// <summary>A longer wait suggests that the waiter was abandoned or the holder is hung.</summary>
     private static readonly TimeSpan LongWait = TimeSpan.FromMinutes(15);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -35,26 +39,32 @@ internal sealed class SiloWarningChecks(
     private readonly TaskCompletionSource _serves = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Null: it is starting.</summary>
+    /// <summary>The running host, or null during startup.</summary>
     public SiloHost? Host { get; set; }
 
-    /// <summary>Null: none are made by themselves.</summary>
+    /// <summary>The backup schedule, or null if automatic backups are disabled.</summary>
     public BackupSchedule? Backups { get; set; }
 
-    /// <summary>Where a private database is that is in none of the folders; null: there is none, or it is not known yet.</summary>
+    /// <summary>
+    /// The folder of a private database that lies outside the other folders, or null if there is none or it is not
+    /// known yet.
+    /// </summary>
     public string? DatabaseFolder { get; set; }
 
     public Disks Disks { get; init; } = new();
 
-    /// <summary>Whether callers have to say who they are.</summary>
+    /// <summary>Whether callers must authenticate.</summary>
     public bool RequiresAuthentication { get; init; }
 
-    /// <summary>The ids of the keys that secret values are read with here.</summary>
+    /// <summary>The ids of the keys with which this silo decrypts secret values.</summary>
     public IReadOnlyList<uint> SecretKeys { get; set; } = [];
 
     public void Start() => _running = Task.Run(RunAsync);
 
-    /// <summary>The silo serves: whoever has just started it wants to know at once what is to be known of the groups.</summary>
+    /// <summary>
+    /// Triggers a check as soon as the silo is serving, so that the operator sees warnings about the groups right after
+    /// startup.
+    /// </summary>
     public void Serves() => _serves.TrySetResult();
 
     public async ValueTask DisposeAsync()
@@ -64,14 +74,14 @@ internal sealed class SiloWarningChecks(
         _stopping.Dispose();
     }
 
-    /// <summary>Called by one at a time.</summary>
+    /// <summary>Runs all checks. Calls must not overlap.</summary>
     internal async Task CheckAsync()
     {
         await AskForRightsAsync();
         Check();
     }
 
-    /// <summary>All but rights, which the group is asked for. Called by one thread at a time.</summary>
+    /// <summary>Runs all checks except the permission check, which queries the group. Calls must not overlap.</summary>
     internal void Check()
     {
         List<SiloWarning> found = [];
@@ -81,7 +91,7 @@ internal sealed class SiloWarningChecks(
             CheckDisk(database, found);
         CheckCertificate(found);
         if (_mayAllAdminister)
-            found.Add(Warning("AllAdminister", "Whoever is let in may administer the cluster: no access policy is enabled."));
+            found.Add(Warning("AllAdminister", "No access policy is enabled, so every admitted caller can administer the cluster."));
         CheckSecretKeys(found);
         CheckHoldBack(found);
         CheckClocks(found);
@@ -91,10 +101,10 @@ internal sealed class SiloWarningChecks(
         if (Backups is { IsOverdue: true } backups)
         {
             found.Add(Warning(
-                "BackupOverdue", $"The newest backup is {backups.Age.TotalHours:0.0} hours old, and one is due every {backups.Every.TotalHours:0.0}."));
+                "BackupOverdue", $"The newest backup is {backups.Age.TotalHours:0.0} hours old, but a backup is due every {backups.Every.TotalHours:0.0} hours."));
         }
         if (Backups?.Failure is { } failure)
-            found.Add(Warning("BackupFailed", $"The last try to make a backup has failed: {failure}"));
+            found.Add(Warning("BackupFailed", $"The last backup attempt failed: {failure}"));
         warnings.All = found;
         Host?.Tell(new SiloReport { Program = ProgramVersion.Number, Warnings = { found } });
     }
@@ -116,7 +126,7 @@ internal sealed class SiloWarningChecks(
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The silo stops.
+            // The silo is stopping.
         }
     }
 
@@ -134,7 +144,7 @@ internal sealed class SiloWarningChecks(
     {
         string? other = Host?.FindOtherSecretKey(SecretKeys);
         if (other is not null)
-            found.Add(Warning("SecretKeyMissing", $"Silo {other} encrypts secret values with a key that this one lacks, and so can't read."));
+            found.Add(Warning("SecretKeyMissing", $"Server {other} encrypts secret values with a key that this server lacks. This server cannot read those values."));
         if (other is not null && other != _encryptsOtherwise)
             logger.SecretKeyMissing(other);
         _encryptsOtherwise = other;
@@ -147,8 +157,7 @@ internal sealed class SiloWarningChecks(
         {
             found.Add(Warning(
                 "GrantsHeldBack",
-                $"The cluster was restored, and nobody gets a lock until {ends:u}: whoever held one before may still work. If none of them does any more, "
-                + "coordctl end-hold-back ends this."));
+                $"The cluster was restored and grants no locks until {ends:u}, because former holders may still be running. If all of them have stopped, run coordctl end-hold-back to end the grace period."));
             if (!_isHeldBack)
                 logger.GrantsHeldBack(ends);
         }
@@ -168,12 +177,12 @@ internal sealed class SiloWarningChecks(
         }
         catch (DriveNotFoundException)
         {
-            // A folder for backups is made with the first one.
+            // The backup folder does not exist until the first backup.
             return;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            found.Add(Warning("DiskNotSeen", $"The disk of {folder} cannot be looked at: {e.Message}"));
+            found.Add(Warning("DiskNotSeen", $"Cannot check the disk space of {folder}: {e.Message}"));
             if (_notSeen.Add(folder))
                 logger.DiskNotSeen(folder, e.Message);
             return;
@@ -181,7 +190,7 @@ internal sealed class SiloWarningChecks(
         _notSeen.Remove(folder);
         if (disk.IsNearlyFull)
         {
-            found.Add(Warning("DiskNearlyFull", $"{disk.Free} of {disk.Size} are free on the disk of {folder}."));
+            found.Add(Warning("DiskNearlyFull", $"The disk that contains {folder} is nearly full: {disk.Free} of {disk.Size} free."));
             if (_nearlyFull.Add(folder))
                 logger.DiskNearlyFull(folder, disk.Free, disk.Size);
         }
@@ -198,7 +207,7 @@ internal sealed class SiloWarningChecks(
         certificate.Renew();
         certificate.Remind();
         if (certificate.IsEndingSoon)
-            found.Add(Warning("CertificateEnds", $"The certificate that clients are shown ends in {certificate.Left.TotalDays:0.0} days."));
+            found.Add(Warning("CertificateEnds", $"The server certificate expires in {certificate.Left.TotalDays:0.0} days."));
     }
 
     private void CheckClocks(List<SiloWarning> found)
@@ -206,13 +215,13 @@ internal sealed class SiloWarningChecks(
         TimeSpan? offset = Host?.ClockOffset;
         bool areApart = ClockOffset.IsAlarming(offset);
         if (areApart)
-            found.Add(Warning("ClocksDiffer", $"Another silo's clock differs from this machine's by {offset}."));
+            found.Add(Warning("ClocksDiffer", $"Another server's clock differs from this machine's by {offset}."));
         if (areApart && !_areClocksApart)
             logger.ClocksDiffer(offset!.Value);
         _areClocksApart = areApart;
     }
 
-    // Of the groups that this silo leads: each group is told of once.
+    // Check only the groups that this silo leads, so that each group is reported once.
     private void CheckConfigurations(List<SiloWarning> found)
     {
         foreach ((int group, long bytes) in Host?.ConfigurationSizes() ?? [])
@@ -222,7 +231,7 @@ internal sealed class SiloWarningChecks(
             {
                 found.Add(Warning(
                     "ConfigurationNearlyFull",
-                    $"The configuration of group {group} takes {bytes >> 20} MiB of the {ReplicaOptions.ConfigurationLimit >> 20} that it may."));
+                    $"The configuration of group {group} uses {bytes >> 20} MiB of its {ReplicaOptions.ConfigurationLimit >> 20} MiB limit."));
                 if (_largeConfigurations.Add(group))
                     logger.ConfigurationNearlyFull(group, bytes >> 20, ReplicaOptions.ConfigurationLimit >> 20);
             }
@@ -233,7 +242,8 @@ internal sealed class SiloWarningChecks(
         }
     }
 
-    // Of the groups that this silo leads, without names: not everybody who sees the status may see what is held.
+    // Check only the groups that this silo leads. The warnings omit resource names, which a reader of the status may
+    // not be allowed to see.
     private void CheckWaits(List<SiloWarning> found)
     {
         foreach ((int group, LongWaits waits) in Host?.FindLongWaits() ?? [])
@@ -245,8 +255,7 @@ internal sealed class SiloWarningChecks(
             else
             {
                 found.Add(Warning(
-                    "Deadlock", $"{waits.Deadlocked} sessions of group {group} have waited for each other for more than a minute. Who they are is told by the "
-                    + "console, under Waits, and by coordctl why."));
+                    "Deadlock", $"{waits.Deadlocked} sessions in group {group} have been deadlocked for more than a minute. For details, open Waits in the console or run coordctl why."));
                 if (_deadlocked.Add(group))
                     logger.Deadlock(waits.Deadlocked, group);
             }
@@ -259,7 +268,7 @@ internal sealed class SiloWarningChecks(
             {
                 string hours = longest.TotalHours < 2 ? $"{(int)longest.TotalMinutes} minutes" : $"{(int)longest.TotalHours} hours";
                 found.Add(Warning(
-                    "LongWait", $"Somebody has waited for {hours} in group {group}. Who for whom is told by the console, under Waits, and by coordctl why."));
+                    "LongWait", $"A request in group {group} has been waiting for {hours}. For details, open Waits in the console or run coordctl why."));
                 if (_longWaits.Add(group))
                     logger.LongWait(longest, group);
             }
@@ -268,7 +277,7 @@ internal sealed class SiloWarningChecks(
 
     private static SiloWarning Warning(string code, string detail) => new() { Code = code, Detail = detail };
 
-    // Each database's own check has logged it.
+    // The health check of each database has already logged these problems.
     private void CheckDatabase(List<SiloWarning> found)
     {
         if (Host?.DatabaseHealth is not { } health)
@@ -278,7 +287,7 @@ internal sealed class SiloWarningChecks(
         if (health.SnapshotAlarm)
         {
             found.Add(Warning(
-                "OldSnapshot", $"A session, a replication slot or a standby holds a snapshot {health.OldestSnapshotAge} old in the database: writes slow down until it ends."));
+                "OldSnapshot", $"A database session, replication slot or standby holds a snapshot that is {health.OldestSnapshotAge} old. Writes slow down until the snapshot is released."));
         }
         if (ClockOffset.IsAlarming(health.ClockOffset))
             found.Add(Warning("ClocksDiffer", $"The database server's clock differs from this machine's by {health.ClockOffset}."));

@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>For the status page: what the last check has found that will stop this silo, or mislead its operator, if nobody does anything. Thread-safe.</summary>
+/// <summary>
+/// The problems found by the last check, for the status page. Left unattended, they would stop the silo or mislead its
+/// operator. This type is thread-safe.
+/// </summary>
 internal sealed class SiloWarnings
 {
     private volatile IReadOnlyList<SiloWarning> _all = [];
@@ -13,6 +16,9 @@ internal sealed class SiloWarnings
         set => _all = value;
     }
 
-    /// <summary>This silo's. Null where an application of its own hosts the silo: it watches its machine itself.</summary>
+    /// <summary>
+    /// Returns this silo's warnings, or null if the silo is hosted in an application, which does its own machine
+    /// monitoring.
+    /// </summary>
     public static IReadOnlyList<SiloWarning>? Of(HttpContext context) => context.RequestServices?.GetService<SiloWarnings>()?.All;
 }

@@ -4,15 +4,21 @@ using Microsoft.Extensions.Hosting.Systemd;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Tells systemd, or whoever else has set NOTIFY_SOCKET, that the silo serves, and that it stops. Invariants: a manager that cannot be told
-/// changes nothing for the silo; none is kept waiting for other machines, since its own machine's boot may wait for it.
+/// Notifies systemd, or any service manager that sets NOTIFY_SOCKET, when the silo is ready and when it stops.
 /// </summary>
+/// <remarks>
+/// A failed notification does not affect the silo. The manager is never kept waiting for other machines, because the
+/// local boot may depend on this service.
+/// </remarks>
 internal sealed class ServiceManager(ISystemdNotifier notifier, ILogger logger, TimeProvider time)
 {
-    /// <summary>Longer than a start takes that waits for nobody.</summary>
+    /// <summary>Longer than any startup that does not wait for other silos or a database.</summary>
     internal static readonly TimeSpan StartMax = TimeSpan.FromMinutes(1);
 
-    /// <summary>Tells that the silo runs when it does, or after <see cref="StartMax"/>. Ends as <paramref name="starting"/> does.</summary>
+    /// <summary>
+    /// Reports readiness when the silo has started or after <see cref="StartMax"/>, whichever is first. Completes with
+    /// <paramref name="starting"/>.
+    /// </summary>
     public async Task FollowAsync(Task starting)
     {
         try
@@ -22,7 +28,7 @@ internal sealed class ServiceManager(ISystemdNotifier notifier, ILogger logger, 
         }
         catch (TimeoutException) when (!starting.IsCompleted)
         {
-            Tell(new ServiceState("STATUS=Waiting for other silos or a database"));
+            Tell(new ServiceState("STATUS=Waiting for other servers or a database"));
             Tell(ServiceState.Ready);
             await starting;
             Tell(new ServiceState("STATUS=Serving"));

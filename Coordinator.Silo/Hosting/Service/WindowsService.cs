@@ -3,14 +3,14 @@ using Coordinator.Installation;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The silo as a service of Windows. It is stopped in order when the service is; if it ends by itself, the process ends with its exit
-/// code, so that Windows starts it again as the service's recovery says.
+/// Runs the silo as a Windows service. Stopping the service shuts the silo down gracefully. If the silo fails, the
+/// process exits with the silo's exit code, so that Windows applies the service's recovery settings.
 /// </summary>
 internal sealed class WindowsService(string[] args, IHostApplicationLifetime lifetime, ILogger<WindowsService> logger) : BackgroundService
 {
     public static async Task<ExitCode> RunAsync(string[] args)
     {
-        // A service begins in the system's own folder: relative paths are those of the program.
+        // A service starts in the system folder. Resolve relative paths against the program's folder instead.
         Directory.SetCurrentDirectory(AppContext.BaseDirectory);
         using IHost host = Build(args);
         await host.RunAsync();
@@ -27,7 +27,7 @@ internal sealed class WindowsService(string[] args, IHostApplicationLifetime lif
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        // Nobody sees what a service writes; the event log gets it.
+        // A service has no console, so capture standard error for the event log.
         await using StringWriter problem = new();
         Console.SetError(problem);
         ExitCode code = await SiloLifetime.RunAsync(args, stoppingToken);

@@ -2,18 +2,20 @@ using System.Net;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>The cluster host's part of the options. Invariant: this silo is one of <see cref="Silos"/>.</summary>
+/// <summary>The options of the cluster host. This silo is always one of <see cref="Silos"/>.</summary>
 internal sealed record ClusterOptions
 {
     public required string Name { get; init; }
 
-    /// <summary>The same on all silos.</summary>
+    /// <summary>The cluster secret, which must be the same on all silos.</summary>
     public required ClusterSecret Secret { get; init; }
 
-    /// <summary>The file that has it; null: it was given as it is.</summary>
+    /// <summary>The file that contains the secret, or null if the secret was specified directly.</summary>
     public string? SecretPath { get; init; }
 
-    /// <summary>Other silos may have this one still, or already. Empty: no other one is accepted.</summary>
+    /// <summary>
+    /// An old or new secret that other silos may use during rotation. Empty if no second secret is accepted.
+    /// </summary>
     public ClusterSecret AcceptedSecret { get; init; }
 
     /// <inheritdoc cref="SecretPath"/>
@@ -21,22 +23,25 @@ internal sealed record ClusterOptions
 
     public required string SiloId { get; init; }
 
-    /// <summary>Where the other silos reach this one.</summary>
+    /// <summary>The endpoint on which this silo listens for other silos.</summary>
     public required IPEndPoint LinkListen { get; init; }
 
-    /// <summary>The other silos reach it over TLS.</summary>
+    /// <summary>Whether other silos connect to this silo over TLS.</summary>
     public bool IsLinkSecured => Silos.Any(silo => silo.Id == SiloId && silo.Link.Scheme == Uri.UriSchemeWss);
 
-    /// <summary>PEM: who signs the silos' certificates; null: somebody whom the system trusts.</summary>
+    /// <summary>
+    /// The PEM file of the authority that signs the silos' certificates, or null to use the system trust store.
+    /// </summary>
     public string? CertificateAuthority { get; init; }
 
-    /// <summary>All silos of the cluster, this one included.</summary>
+    /// <summary>All silos of the cluster, including this silo.</summary>
     public required IReadOnlyList<ClusterSilo> Silos { get; init; }
 
-    /// <summary>Null: never.</summary>
+    /// <summary>The delay after which lost peers are replaced automatically, or null to never replace them.</summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 }
 
-/// <param name="Link">Where the other silos reach it: ws or wss.</param>
-/// <param name="Url">Where clients reach it.</param>
+/// <summary>A configured silo of the cluster.</summary>
+/// <param name="Link">The ws or wss address for other silos.</param>
+/// <param name="Url">The address for clients.</param>
 internal sealed record ClusterSilo(string Id, Uri Link, Uri Url);

@@ -5,15 +5,15 @@ using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Reads Coordinator:Host and Coordinator:Cluster, and gathers what is wrong with them.</summary>
+/// <summary>Reads and validates Coordinator:Host and Coordinator:Cluster.</summary>
 internal sealed class ClusterOptionsReader(SettingReader settings)
 {
-    private const string LinkAllowed = "ws://HOST:PORT or wss://HOST:PORT, where the other silos reach it";
-    private const string UrlAllowed = "http://HOST:PORT, where clients reach it";
+    private const string LinkAllowed = "ws://HOST:PORT or wss://HOST:PORT (the address for other servers)";
+    private const string UrlAllowed = "http://HOST:PORT (the address for clients)";
     private const string ListenAllowed = "ws://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all)";
     private const int SilosMax = 9;
 
-    /// <summary>Null: another host.</summary>
+    /// <summary>Reads the cluster options. Returns null if the host is not the cluster host.</summary>
     public ClusterOptions? Read(HostKind host)
     {
         bool isCluster = host == HostKind.Cluster;
@@ -22,17 +22,18 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (silos.All(silo => silo.Id != siloId))
             siloId = settings.OptionalText("Cluster:SiloId");
         ClusterSilo? own = silos.FirstOrDefault(silo => silo.Id == siloId);
-        // Where a silo is called is where it listens, unless it says otherwise: behind a name, or another port.
+        // A silo listens on its Link address by default. LinkListen overrides that, for example behind a DNS name or a
+        // port mapping.
         IPEndPoint? listen = settings.OptionalText("Cluster:LinkListen") is { } text
             ? ParseListen(text)
             : own is null ? new IPEndPoint(IPAddress.Loopback, 0) : ParseListen(own.Link.GetLeftPart(UriPartial.Authority));
-        ClusterSecret secret = ReadSecret("Secret", "The cluster's secret", isCluster);
+        ClusterSecret secret = ReadSecret("Secret", "The cluster secret", isCluster);
         bool acceptsAnother = (settings.OptionalText("Cluster:AcceptedSecret") ?? settings.OptionalText("Cluster:AcceptedSecretFile")) is not null;
-        ClusterSecret accepted = ReadSecret("AcceptedSecret", "The other secret that is accepted", isCluster && acceptsAnother);
+        ClusterSecret accepted = ReadSecret("AcceptedSecret", "The additional accepted secret", isCluster && acceptsAnother);
         if (isCluster && acceptsAnother && accepted.IsSameAs(secret))
         {
             settings.AddNote(
-                "Coordinator:Cluster:AcceptedSecret is the same as Coordinator:Cluster:Secret: silos with another one are refused.");
+                "Coordinator:Cluster:AcceptedSecret is the same as Coordinator:Cluster:Secret, so servers with any other secret are rejected.");
         }
         ClusterOptions options = new()
         {
@@ -50,7 +51,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (isCluster)
             Check(options, own, listen);
         else if (siloId is not null || silos.Count > 0)
-            settings.AddProblem($"Coordinator:Cluster is given, and Coordinator:Host is {host}: set Coordinator:Host to Cluster, or leave it out.");
+            settings.AddProblem($"Coordinator:Cluster is set, but Coordinator:Host is {host}. Set Coordinator:Host to Cluster, or remove Coordinator:Cluster.");
         return isCluster ? options : null;
     }
 
@@ -59,22 +60,19 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (options.Silos.Count is 0 or > SilosMax)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:Silos lists {options.Silos.Count} silos: allowed are 1 to {SilosMax}. "
-                + "Each has an Id, a Link and a Url.");
+                $"Coordinator:Cluster:Silos lists {options.Silos.Count} servers. List 1 to {SilosMax} servers, each with an Id, a Link and a Url.");
         }
         if (options.Silos.Select(silo => silo.Id).Distinct(StringComparer.Ordinal).Count() != options.Silos.Count)
-            settings.AddProblem("Coordinator:Cluster:Silos lists two silos with the same Id.");
+            settings.AddProblem("Coordinator:Cluster:Silos lists two servers with the same Id.");
         if (own is null)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:SiloId is \"{options.SiloId}\": allowed is the Id of one of Coordinator:Cluster:Silos"
-                + $" ({string.Join(", ", options.Silos.Select(silo => silo.Id))}).");
+                $"Coordinator:Cluster:SiloId is \"{options.SiloId}\": expected the Id of an entry in Coordinator:Cluster:Silos ({string.Join(", ", options.Silos.Select(silo => silo.Id))}).");
         }
         else if (listen is null)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:LinkListen is needed, or wrong: {settings.OptionalText("Cluster:LinkListen") ?? own.Link.ToString()} "
-                + $"is no address to listen on. Allowed is {ListenAllowed}.");
+                $"Coordinator:Cluster:LinkListen is missing or invalid: cannot listen on {settings.OptionalText("Cluster:LinkListen") ?? own.Link.ToString()}. Expected {ListenAllowed}.");
         }
     }
 
@@ -91,21 +89,21 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
             foreach (string name in (string[])["Id", "Link", "Url"])
             {
                 if (settings.OptionalText($"{key}:{name}") is null)
-                    settings.AddProblem($"Coordinator:{key}:{name} is missing: a silo has an Id, a Link and a Url.");
+                    settings.AddProblem($"Coordinator:{key}:{name} is missing. Each server needs an Id, a Link and a Url.");
             }
         }
         return silos;
     }
 
-    // The value is never repeated in a message.
+    // Messages never include the secret.
     private ClusterSecret ReadSecret(string name, string called, bool isNeeded)
     {
-        // To the letter: the other silos may run an earlier version, which reads it so.
+        // Read the value verbatim, because other silos may run an earlier version that does so.
         string? text = settings.ExactText($"Cluster:{name}");
         string? file = settings.Path($"Cluster:{name}File");
         ClusterSecret secret = ClusterSecret.Of(text ?? "");
         if (text is not null && file is not null)
-            settings.AddProblem($"Coordinator:Cluster:{name} and Coordinator:Cluster:{name}File are both given: one of them is enough.");
+            settings.AddProblem($"Coordinator:Cluster:{name} and Coordinator:Cluster:{name}File are both set. Remove one of them.");
         try
         {
             if (text is null && file is not null)
@@ -119,8 +117,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (isNeeded && secret.IsShort)
         {
             settings.AddProblem(
-                $"{called} has {secret.Text.Length} bytes: it needs at least {LinkOptions.SecretBytesMin}, best random ones, "
-                + $"and the same on all silos, in Coordinator:Cluster:{name}File or Coordinator:Cluster:{name}.");
+                $"{called} has {secret.Text.Length} bytes, but at least {LinkOptions.SecretBytesMin} are required. Set the same random value on all servers in Coordinator:Cluster:{name}File or Coordinator:Cluster:{name}.");
         }
         return secret;
     }

@@ -3,10 +3,12 @@ using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>The secret that the silos of a cluster have in common.</summary>
-/// <param name="Text">The secret as UTF-8 text, which all versions compare. Invalid bytes have become U+FFFD there.</param>
+/// <summary>The shared secret of a cluster's silos.</summary>
+/// <param name="Text">
+/// The secret as UTF-8 text, which all versions compare. Invalid bytes are replaced with U+FFFD.
+/// </param>
 /// <param name="Exact">
-/// The original bytes if some were invalid, so that two different secrets aren't taken for one; otherwise empty.
+/// The original bytes if any were invalid, so that different secrets do not compare equal. Otherwise empty.
 /// </param>
 internal readonly record struct ClusterSecret(ReadOnlyMemory<byte> Text, ReadOnlyMemory<byte> Exact)
 {
@@ -17,12 +19,12 @@ internal readonly record struct ClusterSecret(ReadOnlyMemory<byte> Text, ReadOnl
     public bool IsSameAs(ClusterSecret other) =>
         Text.Span.SequenceEqual(other.Text.Span) && Exact.Span.SequenceEqual(other.Exact.Span);
 
-    /// <summary>Too short to be a secret.</summary>
+    /// <summary>Whether the secret is shorter than the minimum length.</summary>
     public bool IsShort => Text.Length < LinkOptions.SecretBytesMin;
 
-    /// <summary>Without the line end that editors put there.</summary>
-    /// <exception cref="IOException">It cannot be read.</exception>
-    /// <exception cref="UnauthorizedAccessException">It cannot be read.</exception>
+    /// <summary>Reads a secret from a file, without the line break that editors append.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">Access to the file is denied.</exception>
     public static ClusterSecret OfFile(string path)
     {
         string text = File.ReadAllText(path).Trim();

@@ -7,85 +7,97 @@ using Coordinator.Silo.Orleans;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// What a silo can be told: the section Coordinator of appsettings.json, of the environment (Coordinator__Listen) and of
-/// the command line (--Coordinator:Listen). Checked as a whole before anything is started.
+/// The options of a silo, from the Coordinator section of appsettings.json, the environment (Coordinator__Listen) and
+/// the command line (--Coordinator:Listen). All options are validated together before anything starts.
 /// </summary>
 internal sealed record CoordinatorOptions : StorageOptions
 {
-    /// <summary>Where HTTP and the clients' WebSocket are served. Port 0: any free one.</summary>
+    /// <summary>The endpoint for HTTP and WebSocket clients. Port 0 selects any free port.</summary>
     public required IPEndPoint Listen { get; init; }
 
-    /// <summary>Clients are served over TLS with it; null: without.</summary>
+    /// <summary>The TLS certificate for client connections, or null to serve without TLS.</summary>
     public required CertificateOptions? Certificate { get; init; }
 
-    /// <summary>Serve other machines though callers are not asked who they are, or nothing is encrypted.</summary>
+    /// <summary>Whether to serve other machines even without authentication or encryption.</summary>
     public required bool AllowInsecure { get; init; }
 
-    /// <summary>Whoever does not say who it is gets no answer but that of the health checks.</summary>
+    /// <summary>Whether anonymous requests are rejected, except for health checks.</summary>
     public required bool RequireAuthentication { get; init; }
 
-    /// <summary>What secret values are encrypted with; none: they are kept as they are.</summary>
+    /// <summary>The encryption keys for secret values. If empty, the values are stored as plaintext.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get; init; }
 
-    /// <summary>The file that has them; null: there is none.</summary>
+    /// <summary>The file that contains the encryption keys, or null if there is none.</summary>
     public string? SecretKeyPath { get; init; }
 
     public required IReadOnlyList<string> SecretPrefixes { get; init; }
 
-    /// <summary>Of settings that instances check before they are changed.</summary>
+    /// <summary>The prefixes of settings that application instances validate before a change.</summary>
     public required IReadOnlyList<string> CheckedPrefixes { get; init; }
 
-    /// <summary>Of one identity or address; 0: as many as come.</summary>
+    /// <summary>The request rate limit per identity or address, or 0 for no limit.</summary>
     public required int RequestsPerSecond { get; init; }
 
-    /// <summary>Whose JSON Web Tokens are believed; null: nobody's.</summary>
+    /// <summary>The identity provider whose JSON Web Tokens are accepted, or null if there is none.</summary>
     public required JwtOptions? Jwt { get; init; }
 
-    /// <summary>Whoever has it may do everything; null: it is in a file, which is not read yet.</summary>
+    /// <summary>The token that grants all permissions, or null if it has not been read from its file yet.</summary>
     public string? OperatorToken { get; init; }
 
-    /// <summary>The file that has it, and has to be there; null: the one in the data folder, made at the first start.</summary>
+    /// <summary>
+    /// The operator token file, which must exist. If null, the file in the data folder is used and is created at the
+    /// first start.
+    /// </summary>
     public string? OperatorTokenPath { get; init; }
 
-    /// <summary>Host names, besides loopback's and the address itself, by which requests may call this silo.</summary>
+    /// <summary>The host names that requests can use, in addition to loopback and the silo's own address.</summary>
     public required IReadOnlyList<string> AllowedHosts { get; init; }
 
-    /// <summary>Origins of pages, besides the silo's own, that may call it from a browser.</summary>
+    /// <summary>The origins, in addition to the silo's own, that are allowed to call the silo from a browser.</summary>
     public required IReadOnlyList<string> AllowedOrigins { get; init; }
 
-    /// <summary>Null: another host.</summary>
+    /// <summary>The options of the cluster host, or null for other hosts.</summary>
     public required ClusterOptions? Cluster { get; init; }
 
-    /// <summary>Null: a new cluster begins empty.</summary>
+    /// <summary>The backup to restore, or null if a new cluster starts empty.</summary>
     public required RestoreOptions? Restore { get; init; }
 
-    /// <summary>Null: none are made by themselves.</summary>
+    /// <summary>The options for automatic backups, or null if they are disabled.</summary>
     public BackupOptions? Backup { get; init; }
 
-    /// <summary>Null: another host.</summary>
+    /// <summary>The options of the Orleans host, or null for other hosts.</summary>
     public required OrleansOptions? Orleans { get; init; }
 
     /// <summary>
-    /// Of the cluster, from its first start on: names are spread over them by their namespaces. The same on all silos.
+    /// The number of groups, which is fixed at the cluster's first start and must be the same on all silos. Names are
+    /// assigned to groups by namespace.
     /// </summary>
     public required int Groups { get; init; }
 
-    /// <summary>Peers of each group in this process, in the embedded host.</summary>
+    /// <summary>The number of peers per group in the embedded host.</summary>
     public required int Peers { get; init; }
 
-    /// <summary>A follower campaigns when it has not heard from the leader for one to two times this long.</summary>
+    /// <summary>
+    /// A follower starts an election after it has not heard from the leader for one to two times this duration.
+    /// </summary>
     public required TimeSpan ElectionTimeout { get; init; }
 
-    /// <summary>Between two heartbeats of an idle leader.</summary>
+    /// <summary>The interval between the heartbeats of an idle leader.</summary>
     public required TimeSpan HeartbeatInterval { get; init; }
 
-    /// <summary>Log entries after which the peers compare their states.</summary>
+    /// <summary>The number of log entries after which the peers compare their states.</summary>
     public required int StateCheckEntries { get; init; }
 
-    /// <summary>The database is taken as it is, whatever others have seen of it: for one start.</summary>
+    /// <summary>
+    /// Whether to accept the database as it is, even if it appears to have been rolled back. Intended for a single
+    /// start.
+    /// </summary>
     public required bool TrustStorage { get; init; }
 
-    /// <summary>What was set and has no effect, with what was probably meant: no cluster is founded so.</summary>
+    /// <summary>
+    /// Descriptions of settings that have no effect, with suggested corrections. A new cluster is not created while
+    /// there are any.
+    /// </summary>
     public IReadOnlyList<string> Unused { get; init; } = [];
 
     /// <summary>
@@ -94,6 +106,6 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// </summary>
     public string? OpenPortWarning { get; init; }
 
-    /// <summary>What whoever starts the silo ought to know.</summary>
+    /// <summary>Notes to log for the operator at startup.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
 }

@@ -11,7 +11,8 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 internal static class FoundingCheck
 {
-    /// <exception cref="StartupException">There is no cluster yet, and none is made with these settings.</exception>
+    /// <summary>Runs the check.</summary>
+    /// <exception cref="StartupException">No cluster exists yet, and some settings have no effect.</exception>
     public static async Task CheckAsync(CoordinatorOptions options)
     {
         if (options.Unused.Count == 0 || await HasClusterAsync(options))
@@ -19,9 +20,9 @@ internal static class FoundingCheck
         throw new StartupException(
             ExitCode.BadOptions,
             $"""
-            there is no cluster yet, and a new one would be made without these settings, which have no effect:
+            cannot create a new cluster because these settings have no effect:
               {string.Join("\n  ", options.Unused)}
-            Correct them, or take them out.
+            Correct or remove them.
             """);
     }
 

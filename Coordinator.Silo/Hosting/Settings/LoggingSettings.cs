@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Reads the section Logging, with its levels by any of their usual names.</summary>
+/// <summary>Reads the Logging section and accepts common aliases for log levels.</summary>
 internal static class LoggingSettings
 {
     public const string SectionName = "Logging";
@@ -13,8 +13,8 @@ internal static class LoggingSettings
     private static readonly string[] Formatters =
         [ConsoleFormatterNames.Simple, ConsoleFormatterNames.Json, ConsoleFormatterNames.Systemd];
 
-    /// <summary>The section as the framework wants it.</summary>
-    /// <param name="settings">Is told what is wrong; null: it was.</param>
+    /// <summary>Returns the section in the form that the logging framework expects.</summary>
+    /// <param name="settings">Collects the problems, or null if they were already reported.</param>
     public static IConfigurationSection Read(IConfiguration configuration, SettingReader? settings = null)
     {
         Dictionary<string, string?> read = new(StringComparer.OrdinalIgnoreCase);
@@ -36,12 +36,12 @@ internal static class LoggingSettings
             else if (text.Length > 0)
             {
                 settings?.AddProblem(
-                    $"{path} is \"{text}\": allowed is {string.Join(", ", Enum.GetNames<LogLevel>())}, or a usual name of one of them.");
+                    $"{path} is \"{text}\": expected one of {string.Join(", ", Enum.GetNames<LogLevel>())}, or a common alias.");
             }
         }
         if (read.GetValueOrDefault($"{SectionName}:{Formatter}") is { Length: > 0 } name && !Formatters.Contains(name, StringComparer.OrdinalIgnoreCase))
         {
-            settings?.AddUnused($"{SectionName}:{Formatter} is \"{name}\": allowed is {string.Join(", ", Formatters)}");
+            settings?.AddUnused($"{SectionName}:{Formatter} is \"{name}\": expected one of {string.Join(", ", Formatters)}");
             read.Remove($"{SectionName}:{Formatter}");
         }
         return new ConfigurationBuilder().AddInMemoryCollection(read).Build().GetSection(SectionName);

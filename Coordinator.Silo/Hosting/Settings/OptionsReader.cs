@@ -13,18 +13,18 @@ using Coordinator.Silo.Orleans;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Makes the options out of the configuration, or says all that is wrong with it at once: each problem names the
-/// option, the value and what is allowed. A key that nothing reads is a problem too: most likely a misspelt one.
+/// Builds the options from the configuration, or reports all problems at once. Each problem names the option, its value
+/// and the allowed values. An unknown key is also a problem, because it is most likely misspelled.
 /// </summary>
 internal static class OptionsReader
 {
     private const string HowToClosePort =
-        " Set it to Require, with Coordinator:Orleans:CertificateAuthority, or let Coordinator:Orleans:Endpoint be a loopback address if there is "
-        + "no other machine; or, if the network itself is safe, set Coordinator:AllowInsecure to true (--allow-insecure true).";
+        " Set Coordinator:Orleans:Tls to Require and set Coordinator:Orleans:CertificateAuthority. If all servers run on this machine, set Coordinator:Orleans:Endpoint to a loopback address instead. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true).";
 
     private static readonly IReadOnlyList<string> SecretPrefixes = ["secrets/"];
 
-    /// <exception cref="StartupException">The options are bad.</exception>
+    /// <summary>Reads and validates the options.</summary>
+    /// <exception cref="StartupException">The options are invalid.</exception>
     public static CoordinatorOptions Read(IConfiguration configuration)
     {
         SettingReader settings = new(configuration.GetSection(CoordinatorOptions.SectionName));
@@ -42,7 +42,7 @@ internal static class OptionsReader
             };
     }
 
-    /// <summary>Of all options, and of the first in each list.</summary>
+    /// <summary>Returns the names of all options. A list is represented by its first element.</summary>
     internal static IReadOnlyCollection<string> Names()
     {
         string[] lists = ["AllowedHosts:0", "AllowedOrigins:0", "Orleans:CertificateNames:0", "Orleans:Databases:0", "Cluster:Silos:0:Id"];
@@ -54,7 +54,10 @@ internal static class OptionsReader
         return settings.Names;
     }
 
-    /// <summary>How long a peer has to be lost until it is replaced by itself; null: it is not.</summary>
+    /// <summary>
+    /// Reads the time after which a lost peer is replaced automatically, or returns <see langword="null"/> if automatic
+    /// replacement is disabled.
+    /// </summary>
     public static TimeSpan? ReadReplaceLostPeersAfter(SettingReader settings, string part) => settings.OptionalText($"{part}:ReplaceLostPeersAfter") is null
         ? null
         : settings.Duration($"{part}:ReplaceLostPeersAfter", TimeSpan.FromMinutes(5), TimeSpan.FromSeconds(5), TimeSpan.FromDays(1));
@@ -103,8 +106,13 @@ internal static class OptionsReader
         };
     }
 
-    /// <summary>With a certificate clients are served over TLS, whatever the address begins with.</summary>
-    /// <param name="sharedFolder">Of all silos on this machine: they trust the authority that one of them has made.</param>
+    /// <summary>
+    /// Reads the certificate options. With a certificate, clients are served over TLS regardless of the listen
+    /// address's scheme.
+    /// </summary>
+    /// <param name="sharedFolder">
+    /// The folder that all silos on this machine share, so that they trust the same generated authority.
+    /// </param>
     private static CertificateOptions? ReadCertificate(SettingReader settings, string sharedFolder)
     {
         string? file = settings.Path("Certificate:File");
@@ -125,12 +133,11 @@ internal static class OptionsReader
             };
         }
         if (key is not null || password is not null)
-            settings.AddProblem("Coordinator:Certificate:Key and Coordinator:Certificate:Password are of use with Coordinator:Certificate:File (--certificate) alone.");
+            settings.AddProblem("Coordinator:Certificate:Key and Coordinator:Certificate:Password require Coordinator:Certificate:File (--certificate).");
         if (ListenAddress.IsSecure(settings.Text("Listen", ListenAddress.Default)))
         {
             settings.AddProblem(
-                "Coordinator:Listen begins with https, and there is no certificate: name its file with --certificate "
-                + "(Coordinator:Certificate:File), or let Coordinator:Certificate:Create be true.");
+                "Coordinator:Listen uses https, but no certificate is configured. Specify one with --certificate (Coordinator:Certificate:File), or set Coordinator:Certificate:Create to true.");
         }
         return null;
     }
@@ -140,9 +147,9 @@ internal static class OptionsReader
         string? token = settings.OptionalText("OperatorToken");
         string? path = settings.Path("OperatorTokenFile");
         if (token is not null && path is not null)
-            settings.AddProblem("Coordinator:OperatorToken and Coordinator:OperatorTokenFile are both given: one of them says what the token is.");
+            settings.AddProblem("Coordinator:OperatorToken and Coordinator:OperatorTokenFile are both set. Remove one of them.");
         if (token is { Length: < OperatorTokenFile.CharactersMin })
-            settings.AddProblem($"Coordinator:OperatorToken has {token.Length} characters: allowed are {OperatorTokenFile.CharactersMin} or more, so that nobody guesses it.");
+            settings.AddProblem($"Coordinator:OperatorToken has {token.Length} characters, but at least {OperatorTokenFile.CharactersMin} are required to prevent guessing.");
         return (token, path);
     }
 
@@ -155,11 +162,11 @@ internal static class OptionsReader
         string groups = settings.Text("Jwt:GroupsClaim", "groups");
         if (issuer is null && audience is null && keys is null)
             return null;
-        // Without an audience, a token that somebody gave to another service would be good here.
+        // Without an audience, a token that was issued for another service would be accepted here.
         if (issuer is null || audience is null)
-            settings.AddProblem("Tokens of an identity provider want both Coordinator:Jwt:Issuer and Coordinator:Jwt:Audience.");
+            settings.AddProblem("JWT authentication requires both Coordinator:Jwt:Issuer and Coordinator:Jwt:Audience.");
         else if (keys is null && !(Uri.TryCreate(issuer, UriKind.Absolute, out Uri? address) && (address.Scheme == Uri.UriSchemeHttps || address.IsLoopback)))
-            settings.AddProblem($"Coordinator:Jwt:Issuer is \"{issuer}\": its keys are fetched from there, so it has to be an https address, or Coordinator:Jwt:KeysFile has to name a file with them.");
+            settings.AddProblem($"Coordinator:Jwt:Issuer is \"{issuer}\": expected an https address, because the signing keys are fetched from it. Alternatively, set Coordinator:Jwt:KeysFile to a file that contains the keys.");
         return new JwtOptions(issuer ?? "", audience ?? "", keys, identity, groups);
     }
 
@@ -187,10 +194,10 @@ internal static class OptionsReader
             if (parse(text) is { } caller)
                 callers.Add(caller);
             else
-                settings.AddUnused($"Coordinator:{key} has \"{text}\", which no request matches: allowed is {allowed}");
+                settings.AddUnused($"Coordinator:{key} contains \"{text}\", which cannot match any request: expected {allowed}");
         }
         if (callers.Contains(AllowedCallers.Any))
-            settings.AddNote($"Coordinator:{key} is {AllowedCallers.Any}: any page in a browser that reaches this silo may call it.");
+            settings.AddNote($"Coordinator:{key} is {AllowedCallers.Any}, so any web page can call this server from a browser that can reach it.");
         return callers;
     }
 
@@ -199,20 +206,20 @@ internal static class OptionsReader
         if (options.Join is not null && options.Orleans is null)
         {
             settings.AddProblem(
-                "Coordinator:Join (--join) is given, and Coordinator:Host is not Orleans: silos join each other in that host alone.");
+                "Coordinator:Join (--join) requires Coordinator:Host to be Orleans.");
         }
 
         if (options.Join is not null && options.Restore is not null)
-            settings.AddProblem("Coordinator:Join (--join) makes no new cluster: Coordinator:Restore (--restore) goes with the first silo.");
+            settings.AddProblem("Coordinator:Restore (--restore) cannot be combined with Coordinator:Join (--join), which does not create a cluster. Restore on the first server.");
 
         if (!IPAddress.IsLoopback(options.Listen.Address) && !options.AllowInsecure
             && (options.Certificate is null || !options.RequireAuthentication))
         {
             settings.AddProblem(
-                $"Coordinator:Listen is {options.Listen}, which other machines can reach, and this silo does not "
+                $"Coordinator:Listen is {options.Listen}, which other machines can reach, but this server does not "
                 + string.Join(" or ", MissingFrom(options))
-                + ": whoever reaches it can take and break every lock. Listen on a loopback address such as "
-                + $"{ListenAddress.Default}, or, if the network itself is safe, set Coordinator:AllowInsecure to true (--allow-insecure true).");
+                + ". Anyone who can reach it can acquire and break any lock. Listen on a loopback address such as "
+                + $"{ListenAddress.Default}. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
         }
 
         if (options.Orleans is { } orleans)
@@ -221,29 +228,25 @@ internal static class OptionsReader
         if (options.Cluster is { IsLinkSecured: true } && options.Certificate is null)
         {
             settings.AddProblem(
-                "This silo's Link begins with wss, and there is no certificate: name its file with --certificate "
-                + "(Coordinator:Certificate:File).");
+                "This server's Link uses wss, but no certificate is configured. Specify one with --certificate (Coordinator:Certificate:File).");
         }
 
         if (options.Cluster is { IsLinkSecured: false } cluster && !IPAddress.IsLoopback(cluster.LinkListen.Address) && !options.AllowInsecure)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:LinkListen is {cluster.LinkListen}, which other machines can reach: the links ask for the "
-                + "cluster's secret, and do not encrypt. Let the Link of all silos begin with wss, or, if the network itself is safe, "
-                + "set Coordinator:AllowInsecure to true (--allow-insecure true).");
+                $"Coordinator:Cluster:LinkListen is {cluster.LinkListen}, which other machines can reach. The links between servers require the cluster secret but are not encrypted. Use wss in the Link of every server. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
         }
 
         if (options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             settings.AddProblem(
-                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval}, and Coordinator:ElectionTimeout is "
-                + $"{options.ElectionTimeout}: the time-out has to be at least three times the interval.");
+                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval} and Coordinator:ElectionTimeout is {options.ElectionTimeout}. The timeout must be at least three times the interval.");
         }
 
         if (options.Peers % 2 == 0)
         {
             settings.AddProblem(
-                $"Coordinator:Peers is {options.Peers}: allowed is an odd number, since an even one survives no more failures.");
+                $"Coordinator:Peers is {options.Peers}: expected an odd number, because an even number does not tolerate more failures.");
         }
     }
 
@@ -252,8 +255,7 @@ internal static class OptionsReader
         if (orleans.Tls != OrleansTlsMode.None && (options.Certificate is null || orleans.CertificateAuthority is null))
         {
             settings.AddProblem(
-                $"Coordinator:Orleans:Tls is {orleans.Tls}: it wants this silo's certificate (--certificate FILE) and, in "
-                + "Coordinator:Orleans:CertificateAuthority, the PEM file of the authority that signs those of all silos.");
+                $"Coordinator:Orleans:Tls is {orleans.Tls}, which requires this server's certificate (--certificate FILE) and Coordinator:Orleans:CertificateAuthority, the PEM file of the authority that signs the certificates of all servers.");
         }
 
         if (IsOpenToNetwork(options, orleans))
@@ -267,12 +269,14 @@ internal static class OptionsReader
         if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority } && !OrleansTls.IsForSilosAlone(authority))
         {
             settings.AddNote(
-                $"Whoever has a server's certificate of an authority in {authority} is taken for a silo, and may do everything. If it signs others too, "
-                + "name the silos' in Coordinator:Orleans:CertificateNames: a name that theirs alone have.");
+                $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. If the authority also signs other certificates, set Coordinator:Orleans:CertificateNames to a name that only this cluster's certificates have.");
         }
     }
 
-    /// <summary>Clients are served on loopback alone, and so without rights; but the Orleans ports are open to other machines.</summary>
+    /// <summary>
+    /// Returns a warning if clients are served only on loopback and without authentication, but the Orleans ports are
+    /// open to other machines.
+    /// </summary>
     private static string? FindOpenPortWarning(CoordinatorOptions options) =>
         options is { Orleans: { } orleans, AllowInsecure: false, RequireAuthentication: false } && IPAddress.IsLoopback(options.Listen.Address)
             && IsOpenToNetwork(options, orleans)
@@ -283,15 +287,14 @@ internal static class OptionsReader
         orleans.Tls != OrleansTlsMode.Require && !IPAddress.IsLoopback(orleans.Address ?? options.Listen.Address);
 
     private static string DescribeOpenPort(CoordinatorOptions options, OrleansOptions orleans) =>
-        $"Other silos reach this one at {orleans.Address ?? options.Listen.Address}, where other machines can, and Coordinator:Orleans:Tls is "
-        + $"{orleans.Tls}: whoever reaches it can join the cluster, and may do everything.";
+        $"The Orleans address {orleans.Address ?? options.Listen.Address} is reachable from other machines, and Coordinator:Orleans:Tls is {orleans.Tls}. Anyone who can reach it can join the cluster with full permissions.";
 
     private static IEnumerable<string> MissingFrom(CoordinatorOptions options)
     {
         if (options.Certificate is null)
-            yield return "encrypt (--certificate FILE)";
+            yield return "encrypt connections (--certificate FILE)";
         if (!options.RequireAuthentication)
-            yield return "authenticate (--require-authentication true)";
+            yield return "authenticate callers (--require-authentication true)";
     }
 
     private static BackupOptions? ReadBackup(SettingReader settings)
@@ -303,7 +306,7 @@ internal static class OptionsReader
         if (folder is not null)
             return new BackupOptions(folder, every, keep);
         if (isChosen)
-            settings.AddProblem("Coordinator:Backup:Every and Coordinator:Backup:Keep are of use with Coordinator:Backup:Folder alone.");
+            settings.AddProblem("Coordinator:Backup:Every and Coordinator:Backup:Keep require Coordinator:Backup:Folder.");
         return null;
     }
 
@@ -321,7 +324,7 @@ internal static class OptionsReader
                 file, long.Parse(floor, CultureInfo.InvariantCulture), hasHoldBack ? holdBack : null);
         }
         if (hasHoldBack || floor != "0")
-            settings.AddProblem("Coordinator:Restore:Floor and Coordinator:Restore:HoldBack are of use with Coordinator:Restore:File (--restore) alone.");
+            settings.AddProblem("Coordinator:Restore:Floor and Coordinator:Restore:HoldBack require Coordinator:Restore:File (--restore).");
         return null;
     }
 

@@ -2,12 +2,16 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>The keys that secret values are encrypted with: each in a line of its own, as Base64. Empty lines and those with # don't count.</summary>
+/// <summary>
+/// Reads the file of encryption keys for secret values, which has one Base64 key per line. Empty lines and lines that
+/// begin with # are ignored.
+/// </summary>
 internal static class SecretKeyFile
 {
-    /// <exception cref="FormatException">It has no key, or one that is none.</exception>
-    /// <exception cref="IOException">It cannot be read.</exception>
-    /// <exception cref="UnauthorizedAccessException">It cannot be read.</exception>
+    /// <summary>Reads the keys.</summary>
+    /// <exception cref="FormatException">The file contains no key or an invalid key.</exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">Access to the file is denied.</exception>
     public static IReadOnlyList<ReadOnlyMemory<byte>> Read(string path)
     {
         string[] lines = File.ReadAllLines(path);
@@ -18,11 +22,11 @@ internal static class SecretKeyFile
             if (line.Length == 0 || line[0] == '#')
                 continue;
             byte[] key = new byte[line.Length];
-            // Never the line itself: it may be a key with one wrong character.
+            // Never include the line in the message. It may be a real key with one wrong character.
             if (!Convert.TryFromBase64String(line, key, out int length) || length < SecretKey.BytesMin)
-                throw new FormatException($"line {i + 1} is not the Base64 of {SecretKey.BytesMin} bytes or more. Make a key with: openssl rand -base64 32");
+                throw new FormatException($"line {i + 1} is not a Base64 key of at least {SecretKey.BytesMin} bytes. Generate a key with: openssl rand -base64 32");
             keys.Add(key.AsMemory(0, length));
         }
-        return keys.Count > 0 ? keys : throw new FormatException("it has no key. Make one with: openssl rand -base64 32");
+        return keys.Count > 0 ? keys : throw new FormatException("the file contains no key. Generate one with: openssl rand -base64 32");
     }
 }

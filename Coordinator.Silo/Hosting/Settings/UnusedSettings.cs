@@ -7,10 +7,13 @@ using Microsoft.Extensions.Configuration.Json;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Finds what somebody has set for this program where nothing reads it: in a section with a slip in its name, outside of the
-/// section, or with one underscore for two. Only what has the name of an option counts: a file or an environment is shared
-/// with others, and Kubernetes puts COORDINATOR_PORT there for a service of that name.
+/// Finds settings that were meant for this program but are never read: in a misspelled section, outside the section, or
+/// with one underscore instead of two.
 /// </summary>
+/// <remarks>
+/// Only names that match an option are reported, because files and environments are shared with other programs. For
+/// example, Kubernetes sets COORDINATOR_PORT for a service of that name.
+/// </remarks>
 internal sealed partial class UnusedSettings
 {
     private const string Section = CoordinatorOptions.SectionName;
@@ -34,8 +37,11 @@ internal sealed partial class UnusedSettings
         _options.TryAdd("data", CommandLine.ShortNames["--data"]);
     }
 
-    /// <param name="options">The names of all options, below the section.</param>
-    /// <returns>A line for each: where it stands, and what was probably meant. No values.</returns>
+    /// <summary>Finds the unused settings.</summary>
+    /// <param name="options">The names of all options, relative to the section.</param>
+    /// <returns>
+    /// One line per setting, with its location and the probably intended name. Values are never included.
+    /// </returns>
     public static IReadOnlyList<string> Find(IConfigurationRoot configuration, IEnumerable<string> options)
     {
         UnusedSettings unused = new(configuration, options);
@@ -52,9 +58,8 @@ internal sealed partial class UnusedSettings
             if (MeantBy(path, isEnvironment) is not { } meant || IsNoLoss(meant, value, isEnvironment))
                 continue;
             yield return isEnvironment
-                ? $"the environment variable {path.Replace(":", "__", StringComparison.Ordinal)}: probably "
-                    + $"{meant.Replace(":", "__", StringComparison.Ordinal)} is meant"
-                : $"{path}{place}: probably {meant} is meant";
+                ? $"the environment variable {path.Replace(":", "__", StringComparison.Ordinal)}: did you mean {meant.Replace(":", "__", StringComparison.Ordinal)}?"
+                : $"{path}{place}: did you mean {meant}?";
         }
     }
 
@@ -75,7 +80,9 @@ internal sealed partial class UnusedSettings
         }
     }
 
-    /// <summary>Null: it is read, or it is somebody else's.</summary>
+    /// <summary>
+    /// Returns the option that was probably intended, or null if the setting is in use or belongs to another program.
+    /// </summary>
     private string? MeantBy(string path, bool isEnvironment)
     {
         string[] parts = path.Split(':');
@@ -93,7 +100,7 @@ internal sealed partial class UnusedSettings
         if (isEnvironment)
             return null;
 
-        // Without the section, or with something before or behind its name.
+        // The section is missing, or its name has a prefix or suffix.
         int at = Array.FindIndex(parts, part => part.Contains(Section, StringComparison.OrdinalIgnoreCase));
         return _options.GetValueOrDefault(at < 0 ? letters : Letters(string.Concat(parts[(at + 1)..])));
     }
@@ -108,14 +115,18 @@ internal sealed partial class UnusedSettings
         value.Length == 0
         || SiloConfiguration.IsSet(_configuration, meant)
         || _configuration[meant] == value
-        || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*") // Every ASP.NET application's file has that at its top.
+        // The default appsettings.json of ASP.NET Core has this at the top level.
+        || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")
         || (isEnvironment
             && (AddressOfService().IsMatch(value)
-                || (IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _)))); // For a client.
+                // The variable is meant for a client.
+                || (IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _))));
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>In lower case, without what separates words; an index in a list is any index.</summary>
+    /// <summary>
+    /// Normalizes a name by lowercasing it, removing separators and replacing every list index with 0.
+    /// </summary>
     private static string Letters(string name) =>
         Index().Replace(string.Concat(name.Where(char.IsAsciiLetterOrDigit)).ToLowerInvariant(), "0");
 
@@ -125,7 +136,7 @@ internal sealed partial class UnusedSettings
         return Math.Abs(one.Length - other.Length) <= EditDistanceMax && EditDistance(one, other) is > 0 and <= EditDistanceMax;
     }
 
-    /// <summary>The Levenshtein distance: how many letters were left out, put in or exchanged.</summary>
+    /// <summary>Returns the Levenshtein distance: the number of deleted, inserted or substituted letters.</summary>
     private static int EditDistance(string one, string other)
     {
         int[] row = [.. Enumerable.Range(0, other.Length + 1)];
@@ -146,7 +157,7 @@ internal sealed partial class UnusedSettings
     [GeneratedRegex(@"\d+")]
     private static partial Regex Index();
 
-    /// <summary>As Kubernetes and Docker write it.</summary>
+    /// <summary>Matches a service address in the form that Kubernetes and Docker put into the environment.</summary>
     [GeneratedRegex("^(tcp|udp|sctp)://")]
     private static partial Regex AddressOfService();
 }

@@ -4,16 +4,18 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Reads a certificate with its key, in the forms in which authorities and people keep them.</summary>
+/// <summary>Reads a certificate and its private key from PEM or PFX files.</summary>
 internal static class CertificateFile
 {
-    /// <summary>As DER and PFX begin, and no text does.</summary>
+    /// <summary>The first byte of DER and PFX data, which distinguishes them from PEM text.</summary>
     private const byte Sequence = 0x30;
 
-    /// <exception cref="CertificateException">It cannot be used; the message says why.</exception>
+    /// <summary>Reads and parses the certificate.</summary>
+    /// <exception cref="CertificateException">The certificate cannot be used.</exception>
     public static SslStreamCertificateContext Read(CertificateOptions options) => Parse(CertificateContent.Read(options), options);
 
-    /// <exception cref="CertificateException">It cannot be used; the message says why.</exception>
+    /// <summary>Parses the contents of the certificate files.</summary>
+    /// <exception cref="CertificateException">The certificate cannot be used.</exception>
     public static SslStreamCertificateContext Parse(CertificateContent content, CertificateOptions options)
     {
         try
@@ -23,7 +25,7 @@ internal static class CertificateFile
         catch (Exception e) when (e is CryptographicException or ArgumentException)
         {
             string of = options.Key is null ? options.File : $"{options.File} and {options.Key}";
-            string password = options.Password is null ? "no password is given" : "the password may be wrong";
+            string password = options.Password is null ? "no password is configured" : "the password may be wrong";
             throw new CertificateException($"The certificate in {of} cannot be used ({password}): {e.Message}", e);
         }
     }
@@ -38,11 +40,11 @@ internal static class CertificateFile
 
     private static SslStreamCertificateContext ParsePem(CertificateContent content, CertificateOptions options)
     {
-        // As text: editors save it with a byte-order mark or in UTF-16.
+        // Decode as text, because editors may add a byte order mark or save as UTF-16.
         string certificates = TextOf(content.File);
         string key = content.Key is null ? certificates : TextOf(content.Key);
         if (!certificates.Contains("-----BEGIN CERTIFICATE-----", StringComparison.Ordinal))
-            throw new CertificateException($"{options.File} has no certificate: allowed is a PEM or a PFX file.");
+            throw new CertificateException($"{options.File} contains no certificate. Expected a PEM or PFX file.");
         if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
             throw NoKey(options);
         using X509Certificate2 read = options.Password is null
@@ -51,7 +53,7 @@ internal static class CertificateFile
         X509Certificate2Collection others = [];
         others.ImportFromPem(certificates);
         others.RemoveAt(0);
-        // Windows does not take a key for TLS that was never in a store of its own.
+        // Windows cannot use an ephemeral key for TLS, so round-trip it through PKCS #12.
         X509Certificate2 own = X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), password: null);
         return Context(own, others);
     }
@@ -60,7 +62,7 @@ internal static class CertificateFile
         SslStreamCertificateContext.Create(own, others, offline: true);
 
     private static CertificateException NoKey(CertificateOptions options) => new(
-        $"{options.Key ?? options.File} has no private key: name the file that has it with Coordinator:Certificate:Key.");
+        $"{options.Key ?? options.File} contains no private key. Set Coordinator:Certificate:Key to the key file.");
 
     private static string TextOf(byte[] content)
     {
@@ -69,10 +71,11 @@ internal static class CertificateFile
     }
 }
 
-/// <summary>The bytes of a certificate's files at one moment.</summary>
-/// <param name="Key">Null: the key is in <paramref name="File"/>.</param>
+/// <summary>The contents of a certificate's files at one point in time.</summary>
+/// <param name="Key">The key file's contents, or null if the key is in <paramref name="File"/>.</param>
 internal sealed record CertificateContent(byte[] File, byte[]? Key)
 {
+    /// <summary>Reads the files.</summary>
     /// <exception cref="CertificateException">A file cannot be read.</exception>
     public static CertificateContent Read(CertificateOptions options)
     {
@@ -86,9 +89,9 @@ internal sealed record CertificateContent(byte[] File, byte[]? Key)
         }
     }
 
-    /// <summary>Tells this content from any other, without the key itself.</summary>
+    /// <summary>Returns a hash that identifies the contents without revealing the key.</summary>
     public string Hash() => Convert.ToHexString(SHA256.HashData([.. SHA256.HashData(File), .. SHA256.HashData(Key ?? [])]));
 }
 
-/// <summary>A certificate or its key cannot be used; the message is for whoever set it.</summary>
+/// <summary>Thrown when a certificate or its key cannot be used. The message is written for the operator.</summary>
 internal sealed class CertificateException(string message, Exception? inner = null) : Exception(message, inner);

@@ -1,20 +1,23 @@
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Where the certificate is that clients are shown.</summary>
-/// <param name="File">PEM, with the certificates of the authorities in between behind it, or PFX.</param>
-/// <param name="Key">PEM; null: the key is in <paramref name="File"/>.</param>
-/// <param name="Password">Of the key; null: it has none.</param>
+/// <summary>The location and options of the server certificate.</summary>
+/// <param name="File">A PFX file, or a PEM file with the certificate followed by its intermediates.</param>
+/// <param name="Key">The PEM key file, or null if the key is in <paramref name="File"/>.</param>
+/// <param name="Password">The key's password, or null if it has none.</param>
 internal sealed record CertificateOptions(string File, string? Key, string? Password)
 {
-    /// <summary>Callers without TLS are served too, while clients and silos move to it.</summary>
+    /// <summary>Whether connections without TLS are also accepted while clients and silos migrate to TLS.</summary>
     public bool AcceptsPlaintext { get; init; }
 
-    /// <summary>PEM: who signs the certificates by which clients may say who they are; null: they can't.</summary>
+    /// <summary>
+    /// The PEM file of the authority that signs client certificates, or null to disable client certificate
+    /// authentication.
+    /// </summary>
     public string? ClientAuthority { get; init; }
 
-    /// <summary>The silo makes it, and its authority, where they are not there yet.</summary>
+    /// <summary>Whether the silo generates the certificate and its authority if they do not exist.</summary>
     public bool IsCreated { get; init; }
 
-    // A record would print the password too.
+    // The generated ToString of a record would print the password.
     public override string ToString() => File;
 }

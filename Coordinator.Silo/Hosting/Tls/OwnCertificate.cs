@@ -7,10 +7,11 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>
-/// The certificate that a silo makes for itself, of an authority in its data folder. That one stays, so that clients go on
-/// trusting the silo. Its key stays there too: whoever can read the folder has the operator's token anyway.
-/// </summary>
+/// <summary>Manages the certificate that a silo generates for itself from an authority in its data folder.</summary>
+/// <remarks>
+/// The authority is kept, so that clients continue to trust the silo. Its key is stored in the same folder, whose
+/// readers already have the operator token.
+/// </remarks>
 internal static class OwnCertificate
 {
     private const string FolderName = "certificates";
@@ -21,8 +22,10 @@ internal static class OwnCertificate
     public static string AuthorityOf(CertificateOptions certificate) =>
         Path.Combine(Path.GetDirectoryName(certificate.File)!, CertificatesCommand.Authority);
 
-    /// <summary>Leaves one that is there as it is, while it lasts and has the names by which the silo may be called.</summary>
-    /// <exception cref="StartupException">None can be made.</exception>
+    /// <summary>
+    /// Generates a certificate unless the existing one is current and covers all of the silo's host names.
+    /// </summary>
+    /// <exception cref="StartupException">The certificate cannot be generated.</exception>
     public static void EnsureFor(CoordinatorOptions options, TimeProvider time)
     {
         if (options.Certificate is not { IsCreated: true } certificate)
@@ -34,9 +37,10 @@ internal static class OwnCertificate
     }
 
     /// <summary>
-    /// Makes the next one while the silo runs, long before the end. It has the same names: other silos of this machine may use it too.
+    /// Renews the certificate at run time, well before it expires. The names stay the same, because other silos on this
+    /// machine may share it.
     /// </summary>
-    /// <exception cref="StartupException">None can be made.</exception>
+    /// <exception cref="StartupException">The certificate cannot be generated.</exception>
     public static void Renew(CertificateOptions options, X509Certificate2 shown, DateTimeOffset now)
     {
         if (!options.IsCreated || (DurableFile.Read(AuthorityOf(options)) is { } signer && IsCurrent(shown, signer, now)))
@@ -46,7 +50,7 @@ internal static class OwnCertificate
             Path.GetDirectoryName(options.File)!, [.. names.EnumerateDnsNames(), .. names.EnumerateIPAddresses().Select(address => address.ToString())], now);
     }
 
-    /// <summary>Without the port; null: any name.</summary>
+    /// <summary>Returns the host name without its port, or null for the wildcard.</summary>
     private static string? NameIn(string host) => host == AllowedCallers.Any ? null : new HostString(host).Host.Trim('[', ']');
 
     private static bool IsGood(CertificateOptions options, IEnumerable<string> names, DateTimeOffset now)
@@ -65,7 +69,10 @@ internal static class OwnCertificate
         }
     }
 
-    /// <summary>Whether another one would be no better: none begins before its authority, or lasts longer.</summary>
+    /// <summary>
+    /// Returns whether the certificate needs no renewal. A renewed certificate cannot be valid earlier or longer than
+    /// its authority.
+    /// </summary>
     private static bool IsCurrent(X509Certificate2 certificate, string signer, DateTimeOffset now)
     {
         using var authority = X509Certificate2.CreateFromPem(signer);

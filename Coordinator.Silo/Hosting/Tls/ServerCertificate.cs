@@ -6,10 +6,13 @@ using Coordinator.Installation;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The certificate that clients are shown. It is taken anew when its files have other contents, so that renewing it needs no restart.
-/// Their times would not tell: a secret that Kubernetes mounts is a link, and stays as old as it is when another file is behind it.
-/// Invariant: there always is one; files that cannot be used, or are half written, change nothing. Thread-safe.
+/// The server certificate, which is reloaded when the contents of its files change, so that renewal needs no restart.
 /// </summary>
+/// <remarks>
+/// File times are unreliable, because a secret mounted by Kubernetes is a link whose time does not change with its
+/// target. A certificate is always available, because invalid or partially written files are ignored. This type is
+/// thread-safe.
+/// </remarks>
 internal sealed class ServerCertificate
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
@@ -28,7 +31,8 @@ internal sealed class ServerCertificate
     private long? _warnedAt;
     private long? _notRenewedAt;
 
-    /// <exception cref="CertificateException">It cannot be used.</exception>
+    /// <summary>Loads the certificate.</summary>
+    /// <exception cref="CertificateException">The certificate cannot be used.</exception>
     public ServerCertificate(CertificateOptions options, ILogger logger, TimeProvider time)
     {
         _options = options;
@@ -41,7 +45,7 @@ internal sealed class ServerCertificate
         Tell();
     }
 
-    /// <summary>Called when there is another one, before the first client is shown it.</summary>
+    /// <summary>Called when a new certificate has been loaded, before it is presented to any client.</summary>
     public Action? Changed { get; set; }
 
     public SslStreamCertificateContext Current
@@ -60,12 +64,12 @@ internal sealed class ServerCertificate
         }
     }
 
-    /// <summary>For how long it is still valid.</summary>
+    /// <summary>The time until the certificate expires.</summary>
     public TimeSpan Left => Current.TargetCertificate.NotAfter - _time.GetUtcNow();
 
     public bool IsEndingSoon => Left <= EndsSoon;
 
-    /// <summary>Renews one that the silo makes itself. Called by one thread at a time.</summary>
+    /// <summary>Renews the certificate if the silo generated it and it is due. Calls must not overlap.</summary>
     public void Renew()
     {
         if (_notRenewedAt is { } failed && _time.GetElapsedTime(failed) < WarnAgain)
@@ -81,7 +85,9 @@ internal sealed class ServerCertificate
         }
     }
 
-    /// <summary>Warns once a day while it ends soon: a silo runs for longer than its certificate.</summary>
+    /// <summary>
+    /// Logs a daily warning while the certificate is close to expiring, because a silo can outlive its certificate.
+    /// </summary>
     public void Remind()
     {
         bool isDue = IsEndingSoon;
@@ -116,7 +122,10 @@ internal sealed class ServerCertificate
         }
     }
 
-    /// <summary>Once for the same contents, and not at first sight: the certificate may be new already, and its key not yet.</summary>
+    /// <summary>
+    /// Logs invalid contents once, and only when they are seen twice, because the certificate may be replaced before
+    /// its key.
+    /// </summary>
     private void Refuse(string seen, string message)
     {
         if (seen == _doubted && seen != _refused)

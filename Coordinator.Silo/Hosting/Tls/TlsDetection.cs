@@ -4,20 +4,23 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Tells a connection that begins with TLS from one that does not, where both are served at one port.</summary>
+/// <summary>Distinguishes TLS connections from plaintext connections on a port that serves both.</summary>
 internal static class TlsDetection
 {
     /// <summary>
-    /// A TLS connection's first bytes: a handshake of version 3. No HTTP request begins so, and neither does an Orleans connection,
-    /// whose first four bytes are the length of a short message.
+    /// The first bytes of a TLS connection: a handshake record of version 3. HTTP requests never begin with them.
+    /// Neither do Orleans connections, whose first four bytes are the length of a short message.
     /// </summary>
     private static ReadOnlySpan<byte> Beginning => [0x16, 0x03];
 
-    /// <param name="secure">Puts TLS on the connections, and what only those with TLS pass through.</param>
-    /// <param name="acceptsPlaintext">Connections that begin without TLS go past all that; otherwise they fail there.</param>
+    /// <summary>Adds TLS to the connection pipeline.</summary>
+    /// <param name="secure">Adds the TLS middleware and any middleware that only TLS connections use.</param>
+    /// <param name="acceptsPlaintext">
+    /// Whether plaintext connections bypass that middleware instead of failing in it.
+    /// </param>
     public static void Use(IConnectionBuilder connections, Action secure, bool acceptsPlaintext)
     {
-        // What comes behind TLS; known as soon as the connections' way is built, from its end to its beginning.
+        // The middleware after TLS. It is assigned when the pipeline is built, which happens from last to first.
         ConnectionDelegate? behind = null;
         if (acceptsPlaintext)
             connections.Use(secured => async connection => await (await IsSecuredAsync(connection) ? secured : behind!)(connection));
@@ -25,7 +28,10 @@ internal static class TlsDetection
         connections.Use(next => behind = next);
     }
 
-    /// <summary>Waits for the first bytes, and takes none: whoever serves the connection reads it from its beginning.</summary>
+    /// <summary>
+    /// Peeks at the first bytes without consuming them, so that the next middleware reads the connection from its
+    /// beginning.
+    /// </summary>
     private static async Task<bool> IsSecuredAsync(ConnectionContext connection)
     {
         PipeReader input = connection.Transport.Input;
@@ -35,7 +41,7 @@ internal static class TlsDetection
             int length = (int)Math.Min(begun.Buffer.Length, Beginning.Length);
             bool fits = Fits(begun.Buffer.Slice(0, length));
             bool isKnown = !fits || length == Beginning.Length || begun.IsCompleted || begun.IsCanceled;
-            // Looked at, so that the next read waits for more.
+            // Mark the bytes as examined, so that the next read waits for more.
             input.AdvanceTo(begun.Buffer.Start, isKnown ? begun.Buffer.Start : begun.Buffer.End);
             if (isKnown)
                 return fits && length == Beginning.Length;

@@ -4,17 +4,19 @@ using Coordinator.Client.Connection;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Which certificates a silo believes that calls another one.</summary>
+/// <summary>Configures which certificates a silo trusts when it connects to another silo.</summary>
 internal static class TlsDialer
 {
-    /// <summary>For one connection: at the next the file may have another authority.</summary>
-    /// <param name="authority">PEM; in the place of those that the system trusts.</param>
-    /// <exception cref="IOException">It cannot be read, or has no certificate: this connection fails, and the next looks again.</exception>
+    /// <summary>Trusts an authority for one connection. The next connection reads the file again.</summary>
+    /// <param name="authority">The PEM file that replaces the system trust store.</param>
+    /// <exception cref="IOException">
+    /// The file cannot be read or contains no certificate. Only this connection fails.
+    /// </exception>
     public static void Trust(SocketsHttpHandler dialer, string authority)
     {
         RemoteCertificateValidationCallback isTrusted = SiloTrust.OfAuthority(authority);
         SiloTrust.Use(dialer.SslOptions, (sender, certificate, chain, errors) =>
             isTrusted(sender, certificate, chain, errors) ? true
-                : throw new AuthenticationException($"The certificate that is shown there is for another name, or by no authority in {authority}."));
+                : throw new AuthenticationException($"The remote certificate does not match the host name or is not signed by an authority in {authority}."));
     }
 }

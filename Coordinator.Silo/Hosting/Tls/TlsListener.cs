@@ -6,11 +6,16 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Puts TLS on a listener. While a cluster moves to TLS, callers without it may be served at the same port.</summary>
+/// <summary>
+/// Adds TLS to a listener. While a cluster migrates to TLS, the same port can also serve plaintext connections.
+/// </summary>
 internal static class TlsListener
 {
-    /// <param name="certificate">Asked for each connection.</param>
-    /// <param name="clientAuthority">PEM: who signs clients' certificates; null: they are not asked for one.</param>
+    /// <summary>Configures the listener.</summary>
+    /// <param name="certificate">Called for each connection.</param>
+    /// <param name="clientAuthority">
+    /// The PEM file of the authority that signs client certificates, or null to not request one.
+    /// </param>
     public static void Use(ListenOptions listen, Func<ServerCertificate> certificate, bool acceptsPlaintext, string? clientAuthority = null) =>
         TlsDetection.Use(listen, () => Secure(listen, certificate, clientAuthority), acceptsPlaintext);
 
@@ -22,7 +27,7 @@ internal static class TlsListener
             {
                 ServerCertificateContext = certificate().Current,
                 ApplicationProtocols = [SslApplicationProtocol.Http11],
-                // It may have none: then it has a token, or is nobody.
+                // The client certificate is optional. A client without one sends a token or is anonymous.
                 ClientCertificateRequired = clientAuthority is not null,
                 CertificateChainPolicy = clientAuthority is null ? null : TrustedAuthority.OfWhatIsHere(),
                 RemoteCertificateValidationCallback = clientAuthority is null

@@ -10,16 +10,18 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Writes answers: one JSON object each, and the headers that say which state of which group it reflects.
+/// Writes HTTP responses, each with one JSON object and headers that identify the group and log position that it
+/// reflects.
 /// </summary>
 internal static class Answers
 {
     /// <summary>
-    /// In an answer: the log index that it reflects. In a read: the highest index that the caller has seen.
+    /// In a response, the log index that the response reflects. In a read request, the highest index that the caller
+    /// has seen.
     /// </summary>
     public const string IndexHeader = "X-Raft-Index";
 
-    // Not escaped for HTML: names in any script stay readable, and answers are never parts of a page.
+    // HTML escaping is off so that names in any script stay readable. Responses are never embedded in a page.
     public static readonly JsonWriterOptions WriterOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -46,7 +48,8 @@ internal static class Answers
     }
 
     /// <summary>
-    /// Values are other people's bytes: whatever their type says, no browser may run them as a page of this silo.
+    /// Sets headers that prevent browsers from running a response as a page of this silo. Stored values are untrusted,
+    /// whatever their content type.
     /// </summary>
     public static void SetSecurityHeaders(IHeaderDictionary headers)
     {
@@ -67,12 +70,12 @@ internal static class Answers
     public static void SetHeader(HttpContext context, string header, long value) =>
         context.Response.Headers[header] = value.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>How sessions of the answering group are written.</summary>
+    /// <summary>Returns the session id format of the responding group.</summary>
     public static SessionIdFormat SessionsOf(this CheckedGateway gateway, Position? position) =>
         new(gateway.Groups, position?.Group ?? 0);
 
-    /// <inheritdoc cref="SessionsOf(CheckedGateway, Position?)"/>
-    /// <param name="fields">Of a request that has named its group by a session.</param>
+    /// <inheritdoc cref="SessionsOf(CheckedGateway,Position?)"/>
+    /// <param name="fields">The fields of a request whose session id identifies the group.</param>
     public static SessionIdFormat SessionsOf(this CheckedGateway gateway, RequestFields fields) =>
         new(gateway.Groups, fields.RequestedGroup ?? 0);
 

@@ -6,29 +6,33 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>
-/// The console: a page for browsers at the root, made of the files of the folder Console. Invariant: it has no data. That comes from
-/// the other routes, with the rights of whoever looks at it, so the page itself is for everybody.
-/// </summary>
+/// <summary>Serves the web console at the root path from the files in the Console folder.</summary>
+/// <remarks>
+/// The page needs no authentication because it contains no data. It loads data from the other routes with the user's
+/// permissions.
+/// </remarks>
 internal static class ConsolePage
 {
     private const string Folder = "console";
     private const string IndexName = "index.html";
     private const string ResourcePrefix = "Console/";
 
-    // Nothing but the silo's own files runs or is asked, and no text can become markup.
+    // The page can run and request only the silo's own files, and text can never become markup.
     private const string ContentSecurityPolicy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
         + "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
     private static readonly FrozenDictionary<string, byte[]> Files = ReadFiles();
 
-    /// <summary>Of all files together. It is a part of their addresses, so that browsers may keep them for good.</summary>
+    /// <summary>A hash of all files. It is part of their URLs, so browsers can cache them permanently.</summary>
     private static readonly string Version = VersionOf(Files);
 
     private static readonly byte[] Index = MakeIndex();
 
-    /// <summary>Whether a browser asks for the page, or for a file of it. Programs don't accept HTML, and get what they always got.</summary>
+    /// <summary>
+    /// Returns whether a browser is requesting the page or one of its files. Clients that do not accept HTML get the
+    /// API response for the root path.
+    /// </summary>
     public static bool Serves(HttpContext context)
     {
         if (!HttpMethods.IsGet(context.Request.Method) && !HttpMethods.IsHead(context.Request.Method))
@@ -47,12 +51,14 @@ internal static class ConsolePage
         switch (RequestTarget.Of(context).Segments)
         {
             case []:
-                // The page's addresses are relative: below a path it needs the slash at its end. So is this one: a proxy may have another path before it.
+                // The page uses relative URLs, so its path needs a trailing slash. The redirect is relative too,
+                // because a proxy may add a path prefix.
                 context.Response.Redirect($"./{context.Request.PathBase.ToUriComponent().Split('/')[^1]}/");
                 return Task.CompletedTask;
             case [Folder, var version, .. var path]:
                 string name = string.Join('/', path);
-                // Another version is that of a silo with another program: what it is given instead is not to be kept.
+                // Another version in the URL belongs to a silo with a different build. The file that is served in its
+                // place must not be cached.
                 return WriteAsync(context, name, Files[name], isKept: version == Version);
             default:
                 context.Response.Headers.Vary = "Accept";
@@ -83,7 +89,9 @@ internal static class ConsolePage
             : context.Response.Body.WriteAsync(content, context.RequestAborted).AsTask();
     }
 
-    /// <summary>With a link to each module, so that the browser fetches them at once and not one after the other.</summary>
+    /// <summary>
+    /// Builds the index page with a preload link for each module, so that the browser fetches the modules in parallel.
+    /// </summary>
     private static byte[] MakeIndex()
     {
         IEnumerable<string> links = Files.Keys.Where(name => name.EndsWith(".js", StringComparison.Ordinal)).Order(StringComparer.Ordinal)

@@ -3,17 +3,21 @@ using Microsoft.Net.Http.Headers;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Makes ETags of revisions, and answers 304 Not Modified to a client that has the current one.</summary>
+/// <summary>
+/// Creates ETags from revisions, and responds with 304 Not Modified to a client that has the current version.
+/// </summary>
 internal static class EntityTag
 {
-    /// <summary>For one key: changes whenever its value or type does.</summary>
+    /// <summary>Returns the ETag of a key, which changes whenever the key's value or content type changes.</summary>
     public static string OfKey(long modifyRevision) => $"\"{modifyRevision}\"";
 
-    /// <summary>For a listing: any change in the group changes it, whether the listing shows it or not.</summary>
+    /// <summary>
+    /// Returns the ETag of a listing. Any configuration change in the group changes it, even one outside the listing.
+    /// </summary>
     public static string OfListing(long revision) => $"W/\"{revision}\"";
 
-    /// <summary>Sets the ETag header, and answers 304 if the client has that version.</summary>
-    /// <returns>False: the answer has to be written.</returns>
+    /// <summary>Sets the ETag header, and responds with 304 if the client has that version.</summary>
+    /// <returns>False if the caller must write the full response.</returns>
     public static bool TryAnswerNotModified(HttpContext context, string tag)
     {
         context.Response.Headers.ETag = tag;
@@ -24,7 +28,7 @@ internal static class EntityTag
         return true;
     }
 
-    // If-None-Match compares weakly (RFC 9110): "W/" makes no difference. A malformed list matches nothing.
+    // If-None-Match uses weak comparison (RFC 9110), which ignores "W/". A malformed list matches nothing.
     private static bool IsIn(StringValues header, string tag)
     {
         EntityTagHeaderValue own = EntityTagHeaderValue.Parse(tag);

@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.WebUtilities;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Refusals as problem details (RFC 9457). The `code` is the contract's name of the error and stays the same for all
-/// time; the status is what a client that knows no codes needs to know.
+/// Writes errors as problem details (RFC 9457). The <c>code</c> is the error's name in the contract and never changes.
+/// The HTTP status is sufficient for clients that do not know the codes.
 /// </summary>
 internal static class Problems
 {
@@ -43,7 +43,8 @@ internal static class Problems
         ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Overloaded or ErrorCode.Stopping
             or ErrorCode.StorageUnavailable or ErrorCode.Quarantined or ErrorCode.ReplicaBehind => StatusCodes.Status503ServiceUnavailable,
         ErrorCode.ConfigurationFull => StatusCodes.Status507InsufficientStorage,
-        // Not 503, which says "try again": repeating what may have happened is the caller's decision (rule 15).
+        // Not 503, which invites a retry. The caller must decide whether to retry a request that may have been applied
+        // (rule 15).
         ErrorCode.OutcomeUnknown or ErrorCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
         _ => StatusCodes.Status500InternalServerError,
     };
@@ -51,8 +52,9 @@ internal static class Problems
     public static Task WriteAsync(HttpContext context, RequestRefusal refusal) =>
         WriteAsync(context, refusal.Code, refusal.Message);
 
-    /// <param name="status">When the server has a more precise one than the code's.</param>
-    /// <param name="quota">That would have been exceeded; null: none.</param>
+    /// <summary>Writes an error response.</summary>
+    /// <param name="status">Overrides the code's default status with a more precise one.</param>
+    /// <param name="quota">The quota that the request would exceed, if any.</param>
     public static Task WriteAsync(
         HttpContext context, ErrorCode code, string? detail, string? leaderHint = null, int? status = null, ExceededQuota? quota = null)
     {
@@ -60,7 +62,8 @@ internal static class Problems
         return WriteAsync(context, code.ToString(), text, status ?? StatusOf(code), leaderHint, quota);
     }
 
-    /// <param name="code">Of the contract, or what only a silo that is not yet part of a group says.</param>
+    /// <summary>Writes an error response.</summary>
+    /// <param name="code">An error code of the contract, or a code that only a starting silo returns.</param>
     public static Task WriteAsync(HttpContext context, string code, string detail, int status, string? leaderHint = null, ExceededQuota? quota = null)
     {
         ProblemJson problem = ProblemJson.Of(code, detail, status, leaderHint, quota);
@@ -73,14 +76,14 @@ internal static class Problems
         return Answers.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
     }
 
-    /// <summary>In an answer that has begun.</summary>
+    /// <summary>Writes problem details into a response that has already started.</summary>
     public static ProblemJson ToJson(ErrorCode code, string detail) =>
         ProblemJson.Of(code.ToString(), string.IsNullOrEmpty(detail) ? ErrorText.Of(code) : detail, StatusOf(code), leaderHint: null, quota: null);
 
     public static Task MethodNotAllowedAsync(HttpContext context, string allowed)
     {
         context.Response.Headers.Allow = allowed;
-        return WriteAsync(context, ErrorCode.MethodNotAllowed, $"{context.Request.Method} is none of: {allowed}.");
+        return WriteAsync(context, ErrorCode.MethodNotAllowed, $"Method {context.Request.Method} is not allowed. Allowed methods: {allowed}.");
     }
 
     public static Task UnknownPathAsync(HttpContext context, string detail) =>

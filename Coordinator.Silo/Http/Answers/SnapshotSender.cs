@@ -6,8 +6,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Sends a snapshot as a file. Invariant: a client that takes nothing for too long is cut off, and an incomplete file
-/// lacks the checksum at its end.
+/// Sends a snapshot as a file. A client that stops reading for too long is disconnected. An incomplete file is
+/// recognizable by its missing final checksum.
 /// </summary>
 internal sealed class SnapshotSender(HttpInterfaceOptions options, TimeProvider time, ILogger logger)
 {

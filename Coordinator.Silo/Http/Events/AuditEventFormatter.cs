@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Formats the audit log as server-sent events: one for each record, with its number as the id. So a client that reconnects with the
-/// last one goes on with the next record.
+/// Formats the audit log as server-sent events, one per record, with the record number as the id. A client that
+/// reconnects with its last id resumes at the next record.
 /// </summary>
 internal sealed class AuditEventFormatter : IWatchEventFormatter
 {
@@ -12,17 +12,19 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
 
     public bool IsMidEvent => false;
 
-    /// <summary>Reads the watch that a request asks for. Without a number it begins with the oldest record that is kept.</summary>
+    /// <summary>
+    /// Reads the watch from a request. Without a record number, the watch starts at the oldest retained record.
+    /// </summary>
     public static Watch ReadWatch(HttpContext context, RequestFields fields)
     {
         if (fields.Has("limit"))
-            fields.Refuse(ErrorCode.InvalidRequest, "A watch has no \"limit\": that is for listings.");
-        // The last event wins over "after": a browser that reconnects repeats its first parameters.
+            fields.Refuse(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
+        // Last-Event-ID overrides "after", because a reconnecting browser repeats its original parameters.
         long? after = fields.NonNegativeNumber("after");
         if (EventStreams.LastEventId(context, fields) is { } last)
             after = last;
         if (after == long.MaxValue)
-            fields.Refuse(ErrorCode.InvalidRequest, "\"after\" is the number of a record, which none has.");
+            fields.Refuse(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
         return new Watch
         {
             Audit = new WatchAudit { FromNumber = after is { } known and < long.MaxValue ? known + 1 : 0 },

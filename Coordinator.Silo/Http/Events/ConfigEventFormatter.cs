@@ -5,9 +5,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Formats configuration changes as server-sent events: one for each revision, with the revision as its id. Invariant:
-/// an event ends only when all changes of its revision are written, so whoever has received an id has everything up to
-/// it.
+/// Formats configuration changes as server-sent events, one per revision, with the revision as the id. An event ends
+/// only after all changes of its revision, so a client that has received an id has every change up to it.
 /// </summary>
 internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWatchEventFormatter
 {
@@ -18,14 +17,14 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
 
     public bool IsMidEvent => _revision != 0;
 
-    /// <summary>Reads the watch that a request asks for.</summary>
+    /// <summary>Reads the watch from a request.</summary>
     public static Watch ReadWatch(HttpContext context, RequestFields fields, int groups, out ConfigEventFormatter events)
     {
         foreach (string name in ListingFields.Where(fields.Has))
-            fields.Refuse(ErrorCode.InvalidRequest, $"A watch has no \"{name}\": that is for listings.");
+            fields.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" applies only to listings and cannot be used with a watch.");
         bool isKey = fields.Has("key");
         if (isKey && fields.Has("prefix"))
-            fields.Refuse(ErrorCode.InvalidRequest, "A watch is of a \"key\" or of a \"prefix\", not of both.");
+            fields.Refuse(ErrorCode.InvalidRequest, "A watch accepts either \"key\" or \"prefix\", but not both.");
         WatchConfig config = new()
         {
             Key = isKey
@@ -35,7 +34,7 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
             FromRevision = fields.PositiveNumber("from"),
             WithPrevious = fields.Choice("previous", "false", "true") == "true",
         };
-        // Last-Event-ID wins over "from": a browser that reconnects repeats its first parameters.
+        // Last-Event-ID overrides "from", because a reconnecting browser repeats its original parameters.
         if (EventStreams.LastEventId(context, fields) is { } last)
             config.FromRevision = last + 1;
         events = new ConfigEventFormatter(config.WithPrevious, groups);

@@ -1,14 +1,14 @@
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// A browser's EventSource gives up for good when an answer is no stream. A refusal that is worth a retry is therefore
-/// sent as a stream that ends at once, after which EventSource reconnects.
+/// Sends retryable errors to a browser's EventSource as a stream that ends immediately, which makes it reconnect.
+/// EventSource gives up permanently on a response that is not a stream.
 /// </summary>
 internal static class EventSourceRetry
 {
     /// <summary>
-    /// Whether the request comes from an EventSource and the refusal is temporary. A client that accepts other types
-    /// too can read a status.
+    /// Returns whether the request comes from an EventSource and the error is transient. A client that also accepts
+    /// other content types can handle a status code.
     /// </summary>
     public static bool AppliesTo(HttpRequest request, int status) =>
         status is StatusCodes.Status429TooManyRequests or StatusCodes.Status503ServiceUnavailable

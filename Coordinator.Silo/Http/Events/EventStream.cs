@@ -4,16 +4,18 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// One open answer of server-sent events. Invariant: the next piece is made only when the client has taken the last
-/// one, and a client that takes nothing for too long is cut off.
+/// An open server-sent events response. The next chunk is produced only after the client has read the previous one. A
+/// client that stops reading for too long is disconnected.
 /// </summary>
-/// <param name="turns">Bounds how many streams make a piece at the same time; not held while a client takes one.</param>
+/// <param name="turns">
+/// Limits how many streams produce a chunk concurrently. It is not held while a client reads.
+/// </param>
 internal sealed class EventStream(
     HttpContext context, SemaphoreSlim turns, HttpInterfaceOptions options, TimeProvider time, ILogger logger)
 {
     public const string ContentType = "text/event-stream";
 
-    /// <summary>Whoever takes nothing else, as a browser's EventSource, wants a stream.</summary>
+    /// <summary>Returns whether the client accepts only an event stream, as a browser's EventSource does.</summary>
     public static bool IsWanted(HttpRequest request) =>
         request.Headers.Accept.ToString().Equals(ContentType, StringComparison.OrdinalIgnoreCase);
 
@@ -23,12 +25,13 @@ internal sealed class EventStream(
         context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         Answers.SetSecurityHeaders(response.Headers);
         response.ContentType = ContentType;
-        // Proxies collect answers otherwise.
+        // Without this header, proxies buffer the response.
         response.Headers["X-Accel-Buffering"] = "no";
     }
 
-    /// <param name="pieces">Small ones: so a client that takes a large event slowly, but does take it, makes progress.</param>
-    /// <returns>False when the client was cut off.</returns>
+    /// <summary>Sends chunks to the client.</summary>
+    /// <param name="pieces">Small chunks, so that a client that reads a large event slowly does not time out.</param>
+    /// <returns>False if the client was disconnected.</returns>
     public async Task<bool> SendAsync(IEnumerable<ReadOnlyMemory<byte>> pieces)
     {
         using IEnumerator<ReadOnlyMemory<byte>> next = pieces.GetEnumerator();
@@ -50,7 +53,8 @@ internal sealed class EventStream(
         }
     }
 
-    /// <returns>Null: there is no more.</returns>
+    /// <summary>Produces the next chunk and starts writing it.</summary>
+    /// <returns>The write, or null if there are no more chunks.</returns>
     private async Task<Task?> BeginNextAsync(IEnumerator<ReadOnlyMemory<byte>> next, CancellationTokenSource timeout)
     {
         await turns.WaitAsync(context.RequestAborted);

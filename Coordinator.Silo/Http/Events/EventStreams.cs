@@ -5,33 +5,34 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// The event streams of a silo's HTTP clients. Invariant: never more than the option's at a time, and of one that has
-/// ended nothing is left: no watch, no buffer.
+/// Serves the event streams of a silo's HTTP clients and enforces their configured maximum number. A stream that ends
+/// leaves no watch or buffer behind.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
+[SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class EventStreams(
     CheckedGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
-    // A change that thousands watch takes seconds to send. Only a few streams work on it at a time, so that other
-    // requests don't wait for all of them.
+    // Sending a change to thousands of watchers takes seconds. Only a few streams do that work at a time, so that other
+    // requests do not queue behind all of them.
     private readonly SemaphoreSlim _turns = new(Environment.ProcessorCount);
     private int _open;
 
     /// <summary>
-    /// The header Last-Event-ID: the last event that a reconnecting client has received; null when it sends none.
+    /// Reads the Last-Event-ID header, which names the last event that a reconnecting client received. Returns null if
+    /// it is absent.
     /// </summary>
     public static long? LastEventId(HttpContext context, RequestFields fields)
     {
-        // What comes after the highest number can't be asked for.
+        // The maximum value has no successor to resume from.
         if (HttpQueries.TryReadNumber(context.Request.Headers["Last-Event-ID"], out long? last) && last != long.MaxValue)
             return last;
         fields.Refuse(
-            ErrorCode.InvalidRequest, "Last-Event-ID is the id of an event of this stream, a whole number.");
+            ErrorCode.InvalidRequest, "Last-Event-ID must be an integer: the id of an event from this stream.");
         return null;
     }
 
-    /// <summary>Streams what <paramref name="watch"/> yields, until it ends, the client leaves, or the silo stops.</summary>
-    /// <param name="fields">Of the request; nothing more is read of them.</param>
+    /// <summary>Streams <paramref name="watch"/> until it ends, the client disconnects or the silo stops.</summary>
+    /// <param name="fields">The request's fields. The caller must not read any more of them.</param>
     public async Task ServeAsync(HttpContext context, Watch watch, RequestFields fields, IWatchEventFormatter formatter)
     {
         fields.ReadGroup(gateway.Groups);
@@ -52,7 +53,7 @@ internal sealed class EventStreams(
             else
             {
                 await Problems.WriteAsync(
-                    context, ErrorCode.TooManyWatches, hasPlace ? lasting.Refusal : $"This silo has {options.StreamsMax} open event streams.");
+                    context, ErrorCode.TooManyWatches, hasPlace ? lasting.Refusal : $"This server has reached its limit of {options.StreamsMax} open event streams.");
             }
         }
         finally
@@ -67,7 +68,7 @@ internal sealed class EventStreams(
     {
         Caller caller = InterfaceServices.CallerOf(context);
         await using WatchReader pages = new(gateway, group, watch, caller, context.RequestAborted, stopping);
-        // The status has to wait for it, so that what can't be watched is refused as anything else is.
+        // Wait for the first page before sending the status, so that an invalid watch gets a regular error response.
         WatchPage first = (await pages.NextAsync(Timeout.InfiniteTimeSpan, time))!;
         Answers.SetPositionHeaders(context, first.Position);
         if (first.Error != ErrorCode.Ok)
@@ -81,10 +82,10 @@ internal sealed class EventStreams(
             return;
         for (WatchPage? page = first; ; page = await pages.NextAsync(options.StreamSilenceMax, time))
         {
-            // A token that has ended ends what was opened with it.
+            // Close the stream when its token expires or is revoked.
             if (!await caller.IsStillGoodAsync(context.RequestAborted))
                 page = new WatchPage { Error = ErrorCode.Unauthenticated, Message = Caller.Ended };
-            // The next page is asked for only when the client has taken this one.
+            // Request the next page only after the client has read this page.
             if (!await stream.SendAsync(PiecesOf(page, formatter)) || page is { Error: not ErrorCode.Ok })
                 return;
         }
@@ -98,8 +99,8 @@ internal sealed class EventStreams(
         if (page is null)
             text.AddComment();
         else if (!formatter.IsMidEvent)
-            // Within an event the error would be taken for its end. The client drops the unfinished event, and learns
-            // the reason when it reconnects.
+            // Inside an unfinished event, the error would be mistaken for the event's end. In that case the client
+            // drops the event and learns the reason when it reconnects.
             text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, Problems.ToJson(page.Error, page.Message));
         return [text.TakePiece()];
     }

@@ -5,13 +5,13 @@ namespace Coordinator.Silo.Http;
 /// <summary>Formats the pages of one watch as server-sent events.</summary>
 internal interface IWatchEventFormatter
 {
-    /// <summary>Whether the last event is unfinished, and goes on with the next page.</summary>
+    /// <summary>Whether the last event is unfinished and continues on the next page.</summary>
     bool IsMidEvent { get; }
 
     /// <summary>
-    /// Gives small pieces, each made when it is asked for and valid until the next: with thousands of slow clients
-    /// nothing may wait in memory for each of them.
+    /// Formats a page as small chunks. Each chunk is produced on demand and is valid until the next, so that thousands
+    /// of slow clients do not each hold data in memory.
     /// </summary>
-    /// <param name="page">One without an error.</param>
+    /// <param name="page">A page without an error.</param>
     IEnumerable<ReadOnlyMemory<byte>> Format(WatchPage page);
 }

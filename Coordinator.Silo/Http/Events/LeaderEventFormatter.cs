@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Formats who leads an election as server-sent events: the present leader first, then each change. The id is the log
-/// index that an event reflects, so that a client that reconnects with it is told nothing older.
+/// Formats an election's leader as server-sent events: the current leader, then each change. An event's id is the log
+/// index that it reflects, so a client that reconnects with it never sees an older state.
 /// </summary>
 internal sealed class LeaderEventFormatter(string name, int groups) : IWatchEventFormatter
 {

@@ -7,12 +7,12 @@ using System.Text.Json.Serialization.Metadata;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Encodes server-sent events with one JSON object each. They are taken in pieces, so the buffer never grows to the
-/// size of a large event.
+/// Encodes server-sent events with one JSON object each. The output is taken in chunks, so the buffer never grows to
+/// the size of a large event.
 /// </summary>
 internal sealed class ServerSentEventBuffer
 {
-    /// <summary>A piece of this size is sent without waiting for more.</summary>
+    /// <summary>A chunk of this size is sent without waiting for more data.</summary>
     private const int PieceBytes = 32 * 1024;
 
     private readonly ArrayBufferWriter<byte> _buffer = new(512);
@@ -20,7 +20,7 @@ internal sealed class ServerSentEventBuffer
 
     public bool HasPiece => !_isTaken && _buffer.WrittenCount >= PieceBytes;
 
-    /// <summary>What was added since the last call; valid until something is added.</summary>
+    /// <summary>Returns the bytes added since the last call. They are valid until more bytes are added.</summary>
     public ReadOnlyMemory<byte> TakePiece()
     {
         if (_isTaken)
@@ -35,7 +35,7 @@ internal sealed class ServerSentEventBuffer
         _buffer.Write(text);
     }
 
-    /// <summary>Adds the id and the name of an event, up to its data.</summary>
+    /// <summary>Adds an event's id and name, and the start of its data line.</summary>
     public void AddEventStart(string name, long? id)
     {
         if (id is { } number)
@@ -44,7 +44,8 @@ internal sealed class ServerSentEventBuffer
     }
 
     /// <summary>
-    /// A writer into this buffer. It stays usable when a piece is taken in between, after <see cref="ClearTaken"/>.
+    /// Creates a writer for this buffer. If a chunk is taken, the writer is usable again after
+    /// <see cref="ClearTaken"/>.
     /// </summary>
     public Utf8JsonWriter NewWriter()
     {
@@ -52,7 +53,7 @@ internal sealed class ServerSentEventBuffer
         return new Utf8JsonWriter(_buffer, Answers.WriterOptions);
     }
 
-    /// <summary>Makes room for more when the taken piece has been sent.</summary>
+    /// <summary>Frees the space of the taken chunk after it has been sent.</summary>
     public void ClearTaken()
     {
         if (!_isTaken)
@@ -69,6 +70,6 @@ internal sealed class ServerSentEventBuffer
         Add("\n\n"u8);
     }
 
-    /// <summary>A comment, which readers skip: it shows that the connection lives.</summary>
+    /// <summary>Adds a comment line as a keep-alive. Readers ignore it.</summary>
     public void AddComment() => Add(":\n"u8);
 }

@@ -4,8 +4,8 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Reads one watch a page at a time, and can stop waiting for a page without losing it. Invariant: after it is disposed
-/// the watch has ended, whatever was being waited for.
+/// Reads a watch one page at a time. A wait for a page can time out without losing the page. Disposal always ends the
+/// watch, even during a wait.
 /// </summary>
 internal sealed class WatchReader : IAsyncDisposable
 {
@@ -14,8 +14,11 @@ internal sealed class WatchReader : IAsyncDisposable
     private readonly IAsyncEnumerator<WatchPage> _pages;
     private Task<bool>? _next;
 
-    /// <param name="abandoned">The client has left: <see cref="OperationCanceledException"/>.</param>
-    /// <param name="stopping">The silo stops: the last page says so.</param>
+    /// <summary>Creates the reader.</summary>
+    /// <param name="abandoned">
+    /// Canceled when the client disconnects, which causes an <see cref="OperationCanceledException"/>.
+    /// </param>
+    /// <param name="stopping">Canceled when the silo stops, which produces a final page with an error.</param>
     public WatchReader(
         CheckedGateway gateway, int? group, Watch watch, Caller caller, CancellationToken abandoned, CancellationToken stopping)
     {
@@ -24,7 +27,8 @@ internal sealed class WatchReader : IAsyncDisposable
         _pages = gateway.WatchAsync(group, watch, caller, _ended.Token).GetAsyncEnumerator(CancellationToken.None);
     }
 
-    /// <returns>Null when none has come in time; the next call goes on waiting. One with an error is the last.</returns>
+    /// <summary>Waits for the next page. A page with an error is the last.</summary>
+    /// <returns>The page, or null on timeout, in which case the next call continues the wait.</returns>
     public async Task<WatchPage?> NextAsync(TimeSpan patience, TimeProvider time)
     {
         _next ??= _pages.MoveNextAsync().AsTask();
@@ -49,13 +53,13 @@ internal sealed class WatchReader : IAsyncDisposable
         await _ended.CancelAsync();
         try
         {
-            // An async enumerator may be disposed of only when no MoveNextAsync is pending.
+            // An async enumerator must not be disposed while MoveNextAsync is pending.
             if (_next is not null)
                 await _next;
         }
         catch (OperationCanceledException)
         {
-            // As it was asked to.
+            // The cancellation was requested above.
         }
         await _pages.DisposeAsync();
         _ended.Dispose();

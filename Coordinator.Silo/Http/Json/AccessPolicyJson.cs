@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>The access policy as JSON: read as it is written.</summary>
+/// <summary>Reads and writes the access policy as JSON. The output is valid input.</summary>
 internal sealed record AccessPolicyJson(
     bool Enabled, long Version, int AuditKept, IEnumerable<RoleJson> Roles, IEnumerable<BindingJson> Bindings, IEnumerable<JsonObject> Quotas)
 {
@@ -64,12 +64,12 @@ internal sealed record AccessPolicyJson(
             if (at >= 0)
                 read.Add(known[at]);
             else
-                fields.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" has \"{text}\", which is none of: {string.Join(", ", known.Select(NameOf))}.");
+                fields.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" contains the invalid value \"{text}\". Allowed values: {string.Join(", ", known.Select(NameOf))}.");
         }
         return [.. read];
     }
 
-    /// <summary>Of a permission or a kind, as people write it in a policy.</summary>
+    /// <summary>Returns the name of a permission or kind as it is written in a policy.</summary>
     public static string NameOf<T>(T value)
         where T : struct, Enum => value.ToString().ToLowerInvariant();
 

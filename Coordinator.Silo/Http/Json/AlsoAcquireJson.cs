@@ -4,7 +4,8 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// The field "also" of an acquire and of its answer: further resources, acquired together with the first, all or none.
+/// Reads and writes the "also" field of an acquire and its response, which lists additional resources that are acquired
+/// atomically with the first.
 /// </summary>
 internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
 {

@@ -9,7 +9,7 @@ namespace Coordinator.Silo.Http;
 /// <remarks>Uses the writer directly, so that values are not copied and a watch can send them in pieces.</remarks>
 internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
 {
-    /// <summary>Bytes of a value that are written at a time; escaped they grow sixfold at most.</summary>
+    /// <summary>The number of value bytes that are written at a time. Escaping expands them at most sixfold.</summary>
     private const int SegmentBytes = 8 * 1024;
 
     public override ConfigEntryJson Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
@@ -32,7 +32,7 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
     }
 
     /// <summary>
-    /// Writes what a revision did to a key as one object, in pieces that are taken from <paramref name="text"/>.
+    /// Writes one change of a key as a JSON object, and yields the chunks that it takes from <paramref name="text"/>.
     /// </summary>
     public static IEnumerable<ReadOnlyMemory<byte>> ChangePieces(
         ServerSentEventBuffer text, SessionIdFormat sessions, ConfigEvent change, bool withPrevious)
@@ -95,7 +95,8 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
             json.WriteString("modifiedAt", modifiedAt);
         if (entry.SessionId != 0)
             json.WriteString("sessionId", sessions.Format(entry.SessionId));
-        // The bytes alone decide: UTF-8 is written as text, anything else as base64 under another name.
+        // The content type is ignored. Valid UTF-8 is written as text, and anything else as Base64 under another
+        // property name.
         if (withValue && Utf8.IsValid(entry.Value.Span))
             json.WriteString("value", entry.Value.Span);
         else if (withValue)

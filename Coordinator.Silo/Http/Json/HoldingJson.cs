@@ -3,7 +3,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>A lock, semaphore, election or lease as JSON members: who holds it, and who waits, first in line first.</summary>
+/// <summary>
+/// Writes a lock, semaphore, election or lease as JSON properties, with its holders and its waiters in queue order.
+/// </summary>
 internal sealed record HoldingJson(
     string? Kind, string Name, long? Limit, decimal? LockDelaySeconds, IEnumerable<HolderJson> Holders, long? HoldersLeftOut,
     IEnumerable<WaiterJson>? Waiters, long? WaitersLeftOut)
@@ -16,7 +18,7 @@ internal sealed record HoldingJson(
         _ => "lease",
     };
 
-    /// <summary>Null: there is none of that name.</summary>
+    /// <summary>Returns the kind with the given name, or null if there is none.</summary>
     public static HoldingKind? KindOf(string name)
     {
         foreach (HoldingKind kind in Enum.GetValues<HoldingKind>())
@@ -57,7 +59,7 @@ internal sealed record HolderJson(
         SessionMetadata: kind != HoldingKind.Lease ? holder.SessionMetadata : null,
         RemainingSeconds: holder.RemainingUs >= 0 ? JsonFormat.Seconds(holder.RemainingUs) : null,
         Holds: holder.Holds > 1 ? holder.Holds : null,
-        // An exclusive holding's floor is its own token.
+        // The floor of an exclusive grant equals its token and is omitted.
         Floor: holder.Floor != 0 && holder.Floor != holder.Token ? holder.Floor : null,
         ReleaseRequested: holder.ReleaseRequested ? holder.ReleaseReason : null,
         ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonFormat.Seconds(holder.ReleaseRequestedUs) : null,

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>A scheduled job as JSON members: its schedule, its runs, and who can run it.</summary>
+/// <summary>
+/// Writes a scheduled job as JSON properties: its schedule, its runs and the instances that can run it.
+/// </summary>
 internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
     decimal? LastSuccessAgoSeconds, RunJson? Run, RunJson? Pending, IEnumerable<RunJson> Runs, int InstanceCount, IEnumerable<string> Instances,

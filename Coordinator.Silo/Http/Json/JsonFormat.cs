@@ -5,12 +5,13 @@ namespace Coordinator.Silo.Http;
 /// <summary>Converts ids, durations and times to the values that responses contain.</summary>
 internal static class JsonFormat
 {
-    /// <summary>As a string: it has 64 bits, and some readers of JSON keep only 53.</summary>
+    /// <summary>Writes an id as a string, because it has 64 bits and some JSON parsers keep only 53.</summary>
     public static string Id(long id) => id.ToString(CultureInfo.InvariantCulture);
 
     public static decimal Seconds(long microseconds) => microseconds / 1_000_000m;
 
-    /// <param name="unixMs">0: nobody has noted it, and there is no member.</param>
+    /// <summary>Writes a time property.</summary>
+    /// <param name="unixMs">The time, or 0 to omit the property because no time was recorded.</param>
     public static DateTimeOffset? Time(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 
     /// <summary>The age of an event. Log time pauses without a leader, so the time of day takes precedence.</summary>

@@ -37,7 +37,8 @@ internal static class QuotaJson
         return json;
     }
 
-    /// <param name="watchesOf">How many an identity has at this silo.</param>
+    /// <summary>Writes the usage of a quota.</summary>
+    /// <param name="watchesOf">Returns the number of watches that an identity has open on this silo.</param>
     public static JsonObject Of(QuotaUse use, Func<string, int> watchesOf)
     {
         JsonObject json = use.HasPrefix ? new() { ["prefix"] = use.Prefix } : new() { ["identity"] = use.Identity };

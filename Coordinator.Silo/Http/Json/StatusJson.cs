@@ -9,7 +9,8 @@ internal sealed record StatusJson(
     bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseJson? Database, UpgradeJson? Upgrade, IEnumerable<SiloJson>? Silos,
     string Program, IEnumerable<WarningJson>? Warnings)
 {
-    /// <param name="warnings">This silo's.</param>
+    /// <summary>Writes the list of silos.</summary>
+    /// <param name="warnings">This silo's warnings.</param>
     public static StatusJson Of(GroupStatus[] groups, bool ready, IReadOnlyList<SiloWarning>? warnings)
     {
         GroupStatus weakest = WeakestOf(groups);
@@ -23,13 +24,16 @@ internal sealed record StatusJson(
     }
 
     /// <summary>
-    /// The group that survives the fewest faults decides for the cluster; one of unknown durability counts as the
-    /// weakest.
+    /// Returns the group that tolerates the fewest failures, which determines the cluster's durability. Unknown
+    /// durability counts as the weakest.
     /// </summary>
     public static GroupStatus WeakestOf(GroupStatus[] groups) =>
         groups.MinBy(group => group.Durability?.FaultsTolerated ?? int.MinValue)!;
 
-    /// <summary>The lowest level of all groups: a confirmation that was interrupted may have reached only some.</summary>
+    /// <summary>
+    /// Writes the lowest feature level of all groups, because an interrupted confirmation may have reached only some of
+    /// them.
+    /// </summary>
     private static UpgradeJson? UpgradeOf(GroupStatus[] groups)
     {
         UpgradeStatus[] upgrades = [.. groups.Select(group => group.Upgrade).OfType<UpgradeStatus>()];
@@ -49,7 +53,10 @@ internal sealed record StatusJson(
             ToJson(silo.Link == "self" ? warnings : silo.Report?.Warnings)));
     }
 
-    /// <param name="isCompact">One of several groups: leaves out what /v1/groups/{group}/peers tells.</param>
+    /// <summary>Writes a group's status.</summary>
+    /// <param name="isCompact">
+    /// True if there are several groups, to omit details that /v1/groups/{group}/peers provides.
+    /// </param>
     private static GroupStatusJson ToJson(GroupStatus status, bool isCompact) => new(
         status.Group, JsonFormat.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,
         status.VotersCaughtUp, status.FailuresTolerated, status.HeldBackUntil, status.Peers.Select(peer => ToJson(peer, isCompact)), status.Notice);

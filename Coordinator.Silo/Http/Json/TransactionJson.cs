@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Reads a transaction from its JSON: what it lacks or has too much of is refused by name.</summary>
+/// <summary>
+/// Reads a transaction from JSON. A missing or unexpected field is rejected with an error that names it.
+/// </summary>
 internal static class TransactionJson
 {
     private const string DefaultContentType = "text/plain; charset=utf-8";
@@ -18,7 +20,7 @@ internal static class TransactionJson
         return transaction;
     }
 
-    /// <summary>As those of a transaction, by themselves.</summary>
+    /// <summary>Reads a list of operations in the format of a transaction's branches.</summary>
     public static List<ConfigOperation> ReadOperations(RequestFields fields, string name) =>
         [.. fields.List(name).Select(operation => Checked(fields, operation, ReadOperation(operation)))];
 
@@ -42,7 +44,7 @@ internal static class TransactionJson
                 _ => CompareRelation.Equal,
             },
         };
-        // What is named second stays unread, and is refused.
+        // A second compare target stays unread, so validation rejects it.
         if (fields.Has("version"))
         {
             compare.Version = fields.NonNegativeNumber("version") ?? 0;
@@ -66,7 +68,7 @@ internal static class TransactionJson
         else
         {
             fields.Refuse(ErrorCode.InvalidRequest,
-                "A compare has one of: version, createRevision, modifyRevision, exists, value, valueBase64.");
+                "A compare must have one of these fields: version, createRevision, modifyRevision, exists, value, valueBase64.");
         }
 
         return compare;
@@ -83,9 +85,9 @@ internal static class TransactionJson
         if (fields.Has("get"))
             return new ConfigOperation { Get = new ReadKey { Key = fields.Text("get") ?? "" } };
         if (fields.Has("txn") || fields.Has("then"))
-            fields.Refuse(ErrorCode.NestedTransaction, "A transaction may not hold another one.");
+            fields.Refuse(ErrorCode.NestedTransaction, "Transactions cannot be nested.");
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "An operation has one of: put, delete, deletePrefix, get.");
+            fields.Refuse(ErrorCode.InvalidRequest, "An operation must have one of these fields: put, delete, deletePrefix, get.");
         return new ConfigOperation();
     }
 
@@ -98,11 +100,11 @@ internal static class TransactionJson
             BindSession = fields.Flag("bindSession") ?? false,
         };
         if (!ConfigResource.IsMediaType(put.ContentType))
-            fields.Refuse(ErrorCode.UnsupportedContentType, $"\"{put.ContentType}\" is not a media type.");
+            fields.Refuse(ErrorCode.UnsupportedContentType, $"\"{put.ContentType}\" is not a valid media type.");
         if (ReadValue(fields) is { } value)
             put.Value = value;
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "A put has a \"value\" (text) or a \"valueBase64\".");
+            fields.Refuse(ErrorCode.InvalidRequest, "A put requires \"value\" (text) or \"valueBase64\".");
         return put;
     }
 
@@ -118,7 +120,7 @@ internal static class TransactionJson
         }
         catch (FormatException)
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "\"valueBase64\" is not base64.");
+            fields.Refuse(ErrorCode.InvalidRequest, "\"valueBase64\" is not valid Base64.");
             return ByteString.Empty;
         }
     }

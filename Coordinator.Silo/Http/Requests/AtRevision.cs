@@ -5,23 +5,24 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// What a request about earlier settings means by "revision" or "at". A time becomes the revision that was in force then, and a header of the
-/// answer says which one that was.
+/// Reads the "revision" or "at" field of a request for earlier settings. A time is resolved to the revision that was
+/// current then, which a response header reports.
 /// </summary>
 internal static class AtRevision
 {
     public const string Header = "X-Coordinator-At-Revision";
 
-    /// <param name="prefix">Of the keys that it is about.</param>
-    /// <param name="isKey">It is about this one alone, which says its group.</param>
-    /// <returns>0: neither is named. Null: it was refused; the refusal has been written then.</returns>
+    /// <summary>Determines the requested revision.</summary>
+    /// <param name="prefix">The prefix of the requested keys.</param>
+    /// <param name="isKey">Whether <paramref name="prefix"/> is a single key, which then determines the group.</param>
+    /// <returns>The revision, 0 if neither field is present, or null if an error response has been written.</returns>
     public static async Task<long?> ReadAsync(HttpContext context, CheckedGateway gateway, RequestFields fields, string prefix, bool isKey = false)
     {
         bool isBoth = fields.Has("at") && fields.Has("revision");
         long revision = fields.PositiveNumber("revision");
         long unixMs = fields.UnixMilliseconds("at");
         if (isBoth)
-            fields.Refuse(ErrorCode.InvalidRequest, "Either \"revision\" or \"at\", not both.");
+            fields.Refuse(ErrorCode.InvalidRequest, "Specify either \"revision\" or \"at\", but not both.");
         if (unixMs == 0)
             return revision;
         fields.ReadGroup(gateway.Groups);

@@ -7,8 +7,8 @@ namespace Coordinator.Silo.Http;
 internal static class HttpCommands
 {
     /// <summary>
-    /// Makes a command with the session and the request id that the fields name: with both a repeat gets the first
-    /// answer (rule 14).
+    /// Creates a command with the session id and request id from the fields. If both are present, a retry receives the
+    /// original response (rule 14).
     /// </summary>
     /// <param name="groups">The number of groups in the cluster.</param>
     public static Command NewCommand(RequestFields fields, bool sessionRequired, int groups)
@@ -19,20 +19,20 @@ internal static class HttpCommands
             RequestId = fields.PositiveNumber("requestId"),
             AnsweredBelow = fields.PositiveNumber("answeredBelow"),
         };
-        // Without this check a caller would believe that a repeat is recognised.
+        // Without this check, the caller would wrongly assume that retries are deduplicated.
         if (command.SessionId == 0 && (command.RequestId > 0 || command.AnsweredBelow > 0))
-            fields.Refuse(ErrorCode.InvalidRequest, "Request ids count within a session: \"sessionId\" is missing.");
+            fields.Refuse(ErrorCode.InvalidRequest, "\"sessionId\" is required because request ids are scoped to a session.");
         if (command.AnsweredBelow > command.RequestId)
         {
             fields.Refuse(ErrorCode.InvalidRequest,
-                "\"answeredBelow\" may not be above \"requestId\", which has to be given with it.");
+                "\"answeredBelow\" requires \"requestId\" and must not be greater than it.");
         }
 
         return command;
     }
 
-    /// <summary>Executes a command whose fields are in the body: the query has to be empty.</summary>
-    /// <inheritdoc cref="ExecuteAsync(HttpContext, CheckedGateway, Command, RequestFields)"/>
+    /// <summary>Executes a command whose fields are in the body. The query string must be empty.</summary>
+    /// <inheritdoc cref="ExecuteAsync(HttpContext,CheckedGateway,Command,RequestFields)"/>
     public static async Task<CommandAnswer?> ExecuteAsync(
         HttpContext context, RequestTarget target, CheckedGateway gateway, Command command, RequestFields fields)
     {
@@ -42,9 +42,9 @@ internal static class HttpCommands
         return null;
     }
 
-    /// <summary>Executes the command, and sets the position headers.</summary>
-    /// <param name="fields">Of the request; they may name its group.</param>
-    /// <returns>Null when it was refused; the refusal has been written then.</returns>
+    /// <summary>Executes the command and sets the position headers.</summary>
+    /// <param name="fields">The request's fields, which may specify its group.</param>
+    /// <returns>The response, or null if an error response has been written.</returns>
     public static async Task<CommandAnswer?> ExecuteAsync(
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields)
     {
@@ -77,7 +77,10 @@ internal static class HttpCommands
         }
     }
 
-    /// <summary>When what the caller has shown is no longer good, its wait ends as if it had left.</summary>
+    /// <summary>
+    /// Executes a waiting acquire. If the caller's credential becomes invalid, the wait is canceled as if the caller
+    /// had disconnected.
+    /// </summary>
     private static async Task<CommandAnswer> WaitWhileGoodAsync(
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
     {

@@ -8,9 +8,9 @@ namespace Coordinator.Silo.Http;
 /// <summary>Executes the queries of HTTP requests.</summary>
 internal static class HttpQueries
 {
-    /// <summary>Reads the fields that all queries share, executes the query, and sets the position headers.</summary>
-    /// <param name="showsSecrets">False: the answer shows no values of secret keys.</param>
-    /// <returns>Null when it was refused; the refusal has been written then.</returns>
+    /// <summary>Reads the fields that all queries share, executes the query and sets the position headers.</summary>
+    /// <param name="showsSecrets">False if the response will not include the values of secret keys.</param>
+    /// <returns>The response, or null if an error response has been written.</returns>
     public static async Task<QueryAnswer?> ExecuteAsync(
         HttpContext context, CheckedGateway gateway, Query query, RequestFields fields, bool showsSecrets = true)
     {
@@ -31,14 +31,18 @@ internal static class HttpQueries
         return null;
     }
 
-    /// <summary>Whoever sends back the X-Raft-Index of an earlier answer reads nothing older (rule 23).</summary>
+    /// <summary>
+    /// Reads the X-Raft-Index header. A caller that sends the index of an earlier response never reads an older state
+    /// (rule 23).
+    /// </summary>
     public static long SeenIndex(HttpContext context, RequestFields fields) =>
         TryReadNumber(context.Request.Headers[Answers.IndexHeader], out long? index)
             ? index ?? 0
-            : fields.Refuse(ErrorCode.InvalidRequest, $"{Answers.IndexHeader} is the index of an earlier answer, a whole number.");
+            : fields.Refuse(ErrorCode.InvalidRequest, $"{Answers.IndexHeader} must be an integer: the index from an earlier response.");
 
-    /// <param name="number">Null when the header is missing.</param>
-    /// <returns>False when it is there and is not one number.</returns>
+    /// <summary>Parses a numeric header.</summary>
+    /// <param name="number">The value, or null if the header is missing.</param>
+    /// <returns>False if the header is present but is not a single number.</returns>
     public static bool TryReadNumber(StringValues header, out long? number)
     {
         number = null;

@@ -5,8 +5,8 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Reads a JSON body into <see cref="RequestFields"/>: one object, each name once, no comments, no trailing commas. Anything else is
-/// refused by name. No body at all is an object without fields, and a field that is null is as if it were not there.
+/// Reads a JSON body into <see cref="RequestFields"/>. The body must be one object without duplicate names, comments or
+/// trailing commas. An empty body counts as an empty object, and a null field counts as absent.
 /// </summary>
 internal static class JsonBody
 {
@@ -17,7 +17,7 @@ internal static class JsonBody
         ReadOnlyMemory<byte>? body = await RequestBody.ReadAsync(context, bytesMax);
         if (body is null)
         {
-            result.Refuse(ErrorCode.RequestTooLarge, $"The body is over {bytesMax} bytes.");
+            result.Refuse(ErrorCode.RequestTooLarge, $"The request body exceeds the limit of {bytesMax} bytes.");
         }
         else if (!body.Value.IsEmpty
             && (ContentTypeProblem(context.Request) ?? Parse(body.Value, fields)) is { } refusal)
@@ -32,18 +32,18 @@ internal static class JsonBody
     {
         string? contentType = request.ContentType;
         if (request.Headers.ContentEncoding.Count > 0)
-            return new RequestRefusal(ErrorCode.UnsupportedContentType, "A body with a Content-Encoding is not understood.");
+            return new RequestRefusal(ErrorCode.UnsupportedContentType, "Content-Encoding is not supported for request bodies.");
         if (contentType is null)
             return null;
         if (MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type)
             && type.MediaType.Equals("application/json", StringComparison.OrdinalIgnoreCase))
         {
             return JsonEncoding.IsKnown(type) ? null : new RequestRefusal(ErrorCode.UnsupportedContentType,
-                $"The body's charset is {type.Charset}. Send UTF-8: with curl, add -H 'Content-Type: application/json'.");
+                $"The charset {type.Charset} is not supported. Send UTF-8 (with curl, add -H 'Content-Type: application/json').");
         }
 
         return new RequestRefusal(ErrorCode.UnsupportedContentType,
-            $"The body's type is \"{contentType}\". Send JSON: with curl, add -H 'Content-Type: application/json'.");
+            $"The content type \"{contentType}\" is not supported. Send JSON (with curl, add -H 'Content-Type: application/json').");
     }
 
     private static RequestRefusal? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields)
@@ -55,18 +55,18 @@ internal static class JsonBody
             using JsonDocument document =
                 JsonDocument.Parse(utf8, new JsonDocumentOptions { AllowDuplicateProperties = false, MaxDepth = 8 });
             if (document.RootElement.ValueKind != JsonValueKind.Object)
-                return new RequestRefusal(ErrorCode.InvalidRequest, "The body is JSON, but not an object.");
+                return new RequestRefusal(ErrorCode.InvalidRequest, "The request body must be a JSON object.");
             Add(document.RootElement, fields);
             return null;
         }
         catch (JsonException e)
         {
-            return new RequestRefusal(ErrorCode.InvalidRequest, $"The body is not JSON: {e.Message}");
+            return new RequestRefusal(ErrorCode.InvalidRequest, $"The request body is not valid JSON: {e.Message}");
         }
         catch (InvalidOperationException)
         {
-            // How the reader reports an escape such as \ud800 that is no character.
-            return new RequestRefusal(ErrorCode.InvalidRequest, "The body holds a string that is not Unicode.");
+            // The JSON reader throws this for an escape that is not a character, such as \ud800.
+            return new RequestRefusal(ErrorCode.InvalidRequest, "The request body contains a string that is not valid Unicode.");
         }
     }
 
@@ -77,7 +77,7 @@ internal static class JsonBody
         return new RequestFields(fields, untyped: false);
     }
 
-    // Many serializers write null for what was not set.
+    // Skip null values, which many serializers write for unset properties.
     private static void Add(JsonElement value, Dictionary<string, RequestField> fields)
     {
         foreach (JsonProperty property in value.EnumerateObject().Where(one => one.Value.ValueKind != JsonValueKind.Null))

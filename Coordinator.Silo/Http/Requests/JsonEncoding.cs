@@ -6,27 +6,28 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// In which encoding a JSON body came: UTF-8 or UTF-16, with a byte-order mark or without. Its bytes say so without doubt,
-/// as JSON begins with an ASCII character and holds no NUL; the charset is only checked.
+/// Detects whether a JSON body is UTF-8 or UTF-16, with or without a byte order mark. The bytes are unambiguous,
+/// because JSON begins with an ASCII character and contains no NUL. The declared charset is only validated.
 /// </summary>
 internal static class JsonEncoding
 {
     private static readonly string[] Charsets = ["utf-8", "utf8", "us-ascii", "ascii", "utf-16", "utf-16le", "utf-16be"];
 
-    /// <summary>Whether such a charset may stand in the Content-Type of a JSON body.</summary>
+    /// <summary>Returns whether the charset in the Content-Type is allowed for a JSON body.</summary>
     public static bool IsKnown(MediaTypeHeaderValue type) =>
         !type.Charset.HasValue
         || Charsets.Contains(HeaderUtilities.RemoveQuotes(type.Charset).ToString(), StringComparer.OrdinalIgnoreCase);
 
-    /// <param name="utf8">The same text in UTF-8, without a mark.</param>
-    /// <returns>Null, or what is wrong.</returns>
+    /// <summary>Converts a body to UTF-8.</summary>
+    /// <param name="utf8">The text in UTF-8, without a byte order mark.</param>
+    /// <returns>Null on success, otherwise the error.</returns>
     public static RequestRefusal? Read(ReadOnlyMemory<byte> body, out ReadOnlyMemory<byte> utf8)
     {
         utf8 = body;
         switch (body.Span)
         {
             case [0xFF, 0xFE, 0, 0, ..] or [0, 0, 0xFE, 0xFF, ..]:
-                return new RequestRefusal(ErrorCode.InvalidRequest, "The body is UTF-32: send UTF-8.");
+                return new RequestRefusal(ErrorCode.InvalidRequest, "The request body is encoded as UTF-32, which is not supported. Send UTF-8.");
             case [0xEF, 0xBB, 0xBF, ..]:
                 utf8 = body[3..];
                 break;
@@ -39,8 +40,8 @@ internal static class JsonEncoding
             case [0, not 0, ..]:
                 return FromUtf16(body, isBigEndian: true, out utf8);
         }
-        // The reader looks at strings only when they are asked for; whatever is not UTF-8 is found here.
-        return Utf8.IsValid(utf8.Span) ? null : new RequestRefusal(ErrorCode.InvalidRequest, "The body is not UTF-8.");
+        // The JSON reader validates strings only when they are read, so check the whole body here.
+        return Utf8.IsValid(utf8.Span) ? null : new RequestRefusal(ErrorCode.InvalidRequest, "The request body is not valid UTF-8.");
     }
 
     private static RequestRefusal? FromUtf16(ReadOnlyMemory<byte> body, bool isBigEndian, out ReadOnlyMemory<byte> utf8)
@@ -54,7 +55,7 @@ internal static class JsonEncoding
         }
         catch (DecoderFallbackException)
         {
-            return new RequestRefusal(ErrorCode.InvalidRequest, "The body begins as UTF-16 and is not valid UTF-16.");
+            return new RequestRefusal(ErrorCode.InvalidRequest, "The request body appears to be UTF-16 but contains invalid sequences.");
         }
     }
 }

@@ -1,17 +1,19 @@
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// How many HTTP requests are open that may last: waits for what others hold, and event streams. Each has a connection to itself.
-/// Invariant: they never have all that the silo accepts, so that releases and keep-alives still get in. Thread-safe.
+/// Counts long-running HTTP requests: waiting acquires and event streams. Each occupies a connection, so they are
+/// limited to less than the silo's connection limit. That leaves room for releases and keep-alives. This type is
+/// thread-safe.
 /// </summary>
 internal sealed class LastingRequests(int connectionsMax)
 {
     private readonly int _max = Math.Max(1, connectionsMax - Math.Max(1, connectionsMax / 10));
     private int _open;
 
-    public string Refusal => $"This silo has {_max} waits and event streams open over HTTP. It keeps its other connections for what ends them.";
+    public string Refusal => $"This server has reached its limit of {_max} waiting requests and event streams over HTTP. The remaining connections are reserved for short requests such as releases.";
 
-    /// <returns>False: there are as many as there may be.</returns>
+    /// <summary>Counts a new long-running request.</summary>
+    /// <returns>False if the limit has been reached.</returns>
     public bool TryEnter()
     {
         if (Interlocked.Increment(ref _open) <= _max)

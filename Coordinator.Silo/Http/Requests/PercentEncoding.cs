@@ -4,16 +4,17 @@ using System.Text;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Decodes percent-encoded text of a request target, once and strictly: a half escape, or bytes that are not UTF-8
-/// (overlong forms included), give nothing, so that two targets never mean the same name by accident.
+/// Decodes percent-encoded text in a request target, strictly and only once. Incomplete escapes and invalid UTF-8,
+/// including overlong forms, are rejected, so that two targets never map to the same name by accident.
 /// </summary>
 internal static class PercentEncoding
 {
     private static readonly UTF8Encoding StrictUtf8 =
         new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <param name="plusIsSpace">As in a query string; in a path a plus sign is itself.</param>
-    /// <returns>Null if <paramref name="encoded"/> is not valid.</returns>
+    /// <summary>Decodes the text.</summary>
+    /// <param name="plusIsSpace">True for a query string. In a path, a plus sign is literal.</param>
+    /// <returns>The decoded text, or null if <paramref name="encoded"/> is invalid.</returns>
     public static string? Decode(ReadOnlySpan<char> encoded, bool plusIsSpace = false)
     {
         byte[] bytes = ArrayPool<byte>.Shared.Rent(encoded.Length);

@@ -4,10 +4,11 @@ using Microsoft.Extensions.Primitives;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>
-/// What a PUT or DELETE of a key expects of it: If-Match with the ETag of a GET, which is the modify revision in quotes;
-/// If-None-Match: * for a key that must not exist; or the fields expectedVersion and expectedRevision. 0: no such key.
-/// </summary>
+/// <summary>The preconditions of a PUT or DELETE of a key. A value of 0 means that the key must not exist.</summary>
+/// <remarks>
+/// They come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or from the
+/// fields expectedVersion and expectedRevision.
+/// </remarks>
 internal readonly record struct Preconditions(long? Version, long? ModifyRevision)
 {
     public static Preconditions Read(HttpRequest request, RequestFields fields)
@@ -20,11 +21,11 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
         if (match.Count + noneMatch.Count > 1 || revision is not null)
         {
             fields.Refuse(ErrorCode.InvalidRequest,
-                "A request has one of: If-Match, If-None-Match, \"expectedRevision\".");
+                "Specify only one of If-Match, If-None-Match and \"expectedRevision\".");
         }
         else if (noneMatch.Count == 1 && noneMatch[0] != "*")
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "If-None-Match can only be *: the key must not exist.");
+            fields.Refuse(ErrorCode.InvalidRequest, "If-None-Match supports only *, which requires that the key does not exist.");
         }
         else if (noneMatch.Count == 1)
         {
@@ -36,13 +37,13 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
         }
         else
         {
-            fields.Refuse(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not the ETag of a key: a revision in quotes.");
+            fields.Refuse(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not a valid ETag of a key. Expected a revision in quotes.");
         }
 
         return default;
     }
 
-    // No "*" and no list: the group compares with one revision.
+    // "*" and lists are not supported, because the group compares against a single revision.
     private static long? RevisionOf(string? tag) =>
         tag is ['"', .. var digits, '"']
         && long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision > 0

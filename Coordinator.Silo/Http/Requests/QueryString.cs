@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Reads a query string into <see cref="RequestFields"/>: each name once, percent-encoded UTF-8, a plus sign is a space.
+/// Reads a query string into <see cref="RequestFields"/>. The text must be percent-encoded UTF-8 without duplicate
+/// names. A plus sign stands for a space.
 /// </summary>
 internal static class QueryString
 {
@@ -20,9 +21,9 @@ internal static class QueryString
             string? name = PercentEncoding.Decode(equals < 0 ? pair : pair[..equals], plusIsSpace: true);
             string? value = equals < 0 ? "" : PercentEncoding.Decode(pair[(equals + 1)..], plusIsSpace: true);
             if (name is null || value is null)
-                result.Refuse(ErrorCode.InvalidRequest, "The query string is not percent-encoded UTF-8.");
+                result.Refuse(ErrorCode.InvalidRequest, "The query string is not valid percent-encoded UTF-8.");
             else if (!fields.TryAdd(name, new RequestField(FieldKind.Text, value)))
-                result.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" stands twice in the query string.");
+                result.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" appears more than once in the query string.");
         }
         return result;
     }

@@ -3,10 +3,13 @@ using System.IO.Pipelines;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Reads a body of bounded size. Invariant: never more than the bound is held.</summary>
+/// <summary>Reads a request body without ever buffering more than a given limit.</summary>
 internal static class RequestBody
 {
-    /// <returns>Null if it is over <paramref name="bytesMax"/>; the rest has not been read.</returns>
+    /// <summary>Reads the body.</summary>
+    /// <returns>
+    /// The body, or null if it exceeds <paramref name="bytesMax"/>, in which case the rest is left unread.
+    /// </returns>
     public static async Task<ReadOnlyMemory<byte>?> ReadAsync(HttpContext context, int bytesMax)
     {
         long? stated = context.Request.ContentLength;
@@ -25,7 +28,7 @@ internal static class RequestBody
                 foreach (ReadOnlyMemory<byte> segment in read.Buffer)
                     body.Write(segment.Span);
             }
-            // Consumed, not only examined: HTTP/2 opens its window again by what is consumed.
+            // Consume the bytes instead of only examining them, because HTTP/2 flow control depends on consumed bytes.
             reader.AdvanceTo(read.Buffer.End);
             if (tooLarge)
                 return null;
@@ -42,7 +45,7 @@ internal static class RequestBody
         }
         catch (IOException e) when (e.InnerException is OverflowException)
         {
-            // How the server tells of a chunk's size that no number holds: alone of all framing errors, not as a bad request.
+            // Kestrel reports an overflowing chunk size this way. It reports all other framing errors as a bad request.
             throw new BadHttpRequestException(e.Message, StatusCodes.Status400BadRequest, e);
         }
     }

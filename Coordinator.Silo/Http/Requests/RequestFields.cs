@@ -5,53 +5,60 @@ namespace Coordinator.Silo.Http;
 
 internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
 
-/// <param name="Text">The text, the number's digits as they were sent, or "true" or "false".</param>
-/// <param name="Items">Of a list of objects.</param>
-/// <param name="Texts">Of a list of strings; an empty list may be either.</param>
+/// <summary>The value of one request field.</summary>
+/// <param name="Text">The string, the number's digits as sent, or "true" or "false".</param>
+/// <param name="Items">The elements of a list of objects.</param>
+/// <param name="Texts">The elements of a list of strings. An empty list is valid as either kind.</param>
 internal readonly record struct RequestField(
     FieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
 
-/// <summary>
-/// The named fields of one request, from its JSON body or its query string. The first problem is kept, and what is read
-/// after it must not be used. Invariant: when <see cref="Validate"/> gives null, every field was known, of the right
-/// type and within its bounds.
-/// </summary>
-/// <param name="untyped">All values are text, as in a query string: digits are a number.</param>
+/// <summary>The named fields of one request, from its JSON body or query string.</summary>
+/// <remarks>
+/// Only the first error is kept, and values that are read after it must not be used. If <see cref="Validate"/> returns
+/// null, every field was known, of the right type and in range.
+/// </remarks>
+/// <param name="untyped">
+/// Whether all values are text, as in a query string, so that digits are accepted as a number.
+/// </param>
 internal sealed class RequestFields(Dictionary<string, RequestField> fields, bool untyped)
 {
     private RequestRefusal? _problem;
     private string _groupNamedBy = "";
 
     /// <summary>
-    /// The group that the request names, by a session id or the field "group"; null: it follows from the names in the
-    /// request.
+    /// The group that the request specifies through a session id or the "group" field, or null if the names in the
+    /// request determine it.
     /// </summary>
     public int? RequestedGroup { get; private set; }
 
     /// <summary>
-    /// The first problem, or a field that nothing has read; null if there is neither. To be called after all reads.
+    /// Returns the first error, an error for an unread field, or null if the request is valid. Call this after reading
+    /// all fields.
     /// </summary>
     public RequestRefusal? Validate()
     {
         if (_problem is null && fields.Keys.Order(StringComparer.Ordinal).FirstOrDefault() is { } unknown)
-            Refuse(ErrorCode.InvalidRequest, $"There is no field \"{unknown}\" here.");
+            Refuse(ErrorCode.InvalidRequest, $"Unknown field \"{unknown}\".");
         return _problem;
     }
 
-    /// <summary>A number or a number in a string: ids are 64 bits, which JSON's readers do not all keep.</summary>
-    /// <returns>0 when it is missing and not required.</returns>
+    /// <summary>
+    /// Reads an id from a number or a string. Strings are accepted because not all JSON parsers preserve 64-bit
+    /// numbers.
+    /// </summary>
+    /// <returns>The id, or 0 if an optional field is missing.</returns>
     public long Id(string name, bool required)
     {
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
             return 0;
         if (field.Kind is FieldKind.Text or FieldKind.Number && IsCount(field.Text, out long id))
             return id;
-        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not an id: a whole number from 1 on.");
+        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
     }
 
-    /// <summary>A session's id, which says the group too.</summary>
+    /// <summary>Reads a session id, which also determines the group.</summary>
     /// <param name="groups">The number of groups in the cluster.</param>
-    /// <returns>0 when it is missing and not required.</returns>
+    /// <returns>The id, or 0 if an optional field is missing.</returns>
     public long Session(string name, bool required, int groups)
     {
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
@@ -62,7 +69,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         return session.Id;
     }
 
-    /// <summary>Reads the field "group", for requests that no name assigns to a group.</summary>
+    /// <summary>Reads the "group" field, for requests that have no name to determine the group.</summary>
     public void ReadGroup(int groups)
     {
         if (NonNegativeNumber("group") is not { } group)
@@ -70,25 +77,27 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         if (group < groups)
             RequireGroup((int)group, "\"group\"");
         else
-            Refuse(ErrorCode.InvalidRequest, groups == 1 ? "There is only group 0." : $"There are groups 0 to {groups - 1}.");
+            Refuse(ErrorCode.InvalidRequest, groups == 1 ? "\"group\" must be 0 because the cluster has only one group." : $"\"group\" must be from 0 to {groups - 1}.");
     }
 
-    /// <param name="by">The part of the request that names the group, for the message.</param>
+    /// <summary>Assigns the request to a group, and rejects it if it already specifies another group.</summary>
+    /// <param name="by">The part of the request that specifies the group, for the error message.</param>
     public void RequireGroup(int group, string by)
     {
         if (RequestedGroup is { } named && named != group)
-            Refuse(ErrorCode.SpansGroups, $"Of group {named} is {_groupNamedBy}, of group {group} {by}: one request is about one group.");
+            Refuse(ErrorCode.SpansGroups, $"A request cannot span groups, but {_groupNamedBy} refers to group {named} and {by} refers to group {group}.");
         (RequestedGroup, _groupNamedBy) = (group, by);
     }
 
-    /// <returns>0 when it is missing.</returns>
+    /// <summary>Reads a positive integer.</summary>
+    /// <returns>The number, or 0 if the field is missing.</returns>
     public long PositiveNumber(string name, long max = long.MaxValue)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return 0;
         if (IsNumber(field) && IsCount(field.Text, out long count) && count <= max)
             return count;
-        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a whole number from 1 to {max}.");
+        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be an integer from 1 to {max}.");
     }
 
     public string? Text(string name)
@@ -97,11 +106,12 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (field.Kind == FieldKind.Text)
             return field.Text;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a string.");
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
         return null;
     }
 
-    /// <param name="problemOf">The rule for it: null, or what is wrong.</param>
+    /// <summary>Reads and validates a string.</summary>
+    /// <param name="problemOf">Returns an error message, or null if the string is valid.</param>
     public string Text(string name, Func<string?, string?> problemOf, ErrorCode code)
     {
         string text = Text(name) ?? "";
@@ -110,14 +120,14 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         return text;
     }
 
-    /// <summary>A number for which 0 has a meaning of its own; null when it is missing.</summary>
+    /// <summary>Reads an integer for which 0 is a meaningful value. Returns null if the field is missing.</summary>
     public long? NonNegativeNumber(string name)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return null;
         if (IsNumber(field) && (field.Text == "0" || IsCount(field.Text, out _)))
             return long.Parse(field.Text, NumberStyles.None, CultureInfo.InvariantCulture);
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a whole number from 0 on.");
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a non-negative integer.");
         return null;
     }
 
@@ -127,68 +137,68 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (field.Text is "true" or "false" && (field.Kind == FieldKind.Flag || untyped))
             return field.Text == "true";
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is neither true nor false.");
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
         return null;
     }
 
-    /// <summary>A list of objects.</summary>
-    /// <returns>Empty when it is missing.</returns>
+    /// <summary>Reads a list of objects.</summary>
+    /// <returns>The list, which is empty if the field is missing.</returns>
     public IReadOnlyList<RequestFields> List(string name)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return [];
         if (field.Items is { } items)
             return items;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a list of objects.");
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of objects.");
         return [];
     }
 
-    /// <summary>A list of strings.</summary>
-    /// <returns>Empty when it is missing.</returns>
+    /// <summary>Reads a list of strings.</summary>
+    /// <returns>The list, which is empty if the field is missing.</returns>
     public IReadOnlyList<string> Texts(string name)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return [];
         if (field.Texts is { } texts)
             return texts;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a list of strings.");
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
         return [];
     }
 
-    /// <summary>Whether it is there; it stays unread.</summary>
+    /// <summary>Returns whether the field is present, without marking it as read.</summary>
     public bool Has(string name) => fields.ContainsKey(name);
 
-    /// <summary>The field "kind", of a holding.</summary>
-    /// <returns>Null when it is missing.</returns>
+    /// <summary>Reads the "kind" field of a grant.</summary>
+    /// <returns>The kind, or null if the field is missing.</returns>
     public HoldingKind? Kind()
     {
         if (Text("kind") is not { } name)
             return null;
         HoldingKind? kind = HoldingJson.KindOf(name);
         if (kind is null)
-            Refuse(ErrorCode.InvalidRequest, "\"kind\" is none of: lock, semaphore, election, lease.");
+            Refuse(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
         return kind;
     }
 
-    /// <summary>One of a few words.</summary>
-    /// <returns>The first of them when it is missing.</returns>
+    /// <summary>Reads a field that must have one of the given values.</summary>
+    /// <returns>The value, or the first choice if the field is missing.</returns>
     public string Choice(string name, params ReadOnlySpan<string> choices)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return choices[0];
         if (field.Kind is FieldKind.Text or FieldKind.Flag && choices.Contains(field.Text))
             return field.Text;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is none of: {string.Join(", ", choices!)}.");
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
         return choices[0];
     }
 
-    /// <summary>Seconds, fractions too, rounded up to whole microseconds.</summary>
-    /// <returns>Null when it is missing.</returns>
+    /// <summary>Reads a possibly fractional number of seconds and rounds it up to whole microseconds.</summary>
+    /// <returns>The microseconds, or null if the field is missing.</returns>
     public long? Microseconds(string name, ErrorCode code, TimeSpan min, TimeSpan max)
     {
         if (!Take(name, required: false, code, out RequestField field))
             return null;
-        // NumberStyles.Float knows "NaN" and "Infinity" in a query string; neither is within the bounds.
+        // NumberStyles.Float accepts "NaN" and "Infinity" from a query string, but both fail the range check.
         if (IsNumber(field)
             && double.TryParse(field.Text, NumberStyles.Float, CultureInfo.InvariantCulture, out double seconds)
             && seconds >= min.TotalSeconds && seconds <= max.TotalSeconds)
@@ -196,12 +206,12 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return (long)Math.Ceiling(seconds * 1_000_000);
         }
 
-        Refuse(code, $"\"{name}\" is not a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
+        Refuse(code, $"\"{name}\" must be a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
         return null;
     }
 
-    /// <summary>A point in time, in ISO 8601; without an offset in UTC.</summary>
-    /// <returns>0 when it is missing and not required.</returns>
+    /// <summary>Reads an ISO 8601 time. A time without an offset is UTC.</summary>
+    /// <returns>Unix milliseconds, or 0 if an optional field is missing.</returns>
     public long UnixMilliseconds(string name, bool required = false)
     {
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
@@ -210,10 +220,13 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             field.Text, "yyyy-MM-ddTHH:mm:ss.FFFFFFFK", CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time);
         return isTime && field.Kind == FieldKind.Text && time > DateTimeOffset.UnixEpoch
             ? time.ToUnixTimeMilliseconds()
-            : Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is no time after 1970 as 2026-12-31T02:00:00Z.");
+            : Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
     }
 
-    /// <summary>True when the field is the string <paramref name="word"/>; otherwise it stays unread.</summary>
+    /// <summary>
+    /// Consumes the field and returns true if its value is the string <paramref name="word"/>. Otherwise, the field
+    /// stays unread.
+    /// </summary>
     public bool TryTakeWord(string name, string word) =>
         fields.TryGetValue(name, out RequestField field) && field == new RequestField(FieldKind.Text, word) && fields.Remove(name);
 

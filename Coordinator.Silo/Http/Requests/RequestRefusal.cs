@@ -2,5 +2,5 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Why a request is refused: a stable code and words for a person.</summary>
+/// <summary>The reason for rejecting a request: a stable error code and a human-readable message.</summary>
 internal sealed record RequestRefusal(ErrorCode Code, string Message);

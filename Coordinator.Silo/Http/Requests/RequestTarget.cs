@@ -3,11 +3,11 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>
-/// What a request line asks for, read from its raw target: ASP.NET's own path has "a/../b" collapsed and some escapes
-/// decoded, and both would change names. Invariant: the segments are exactly what was sent between the slashes, behind the path that
-/// the interfaces were mapped to.
-/// </summary>
+/// <summary>The path and query of a request, parsed from its raw target.</summary>
+/// <remarks>
+/// ASP.NET Core's own path collapses "a/../b" and decodes some escapes, both of which would change names. The segments
+/// are exactly the text that was sent between the slashes, after the path base.
+/// </remarks>
 internal sealed class RequestTarget
 {
     private readonly PathString _pathBase;
@@ -19,13 +19,16 @@ internal sealed class RequestTarget
         _pathBase = pathBase;
     }
 
-    /// <summary>Still encoded.</summary>
+    /// <summary>The path segments, still percent-encoded.</summary>
     public string[] Segments { get; }
 
-    /// <summary>Still encoded, without the question mark.</summary>
+    /// <summary>The query string, still percent-encoded and without the question mark.</summary>
     public string Query { get; }
 
-    /// <summary>Parsed when it is first asked for, and kept with the request as long as that is not mapped to another branch.</summary>
+    /// <summary>
+    /// Returns the request's target. It is parsed on first use and cached until the request is mapped to another
+    /// branch.
+    /// </summary>
     public static RequestTarget Of(HttpContext context)
     {
         PathString pathBase = context.Request.PathBase;
@@ -36,13 +39,15 @@ internal sealed class RequestTarget
         return target;
     }
 
-    /// <summary>The name that some segments spell, with '/' between them, plain or as %2F.</summary>
-    /// <returns>Null if it is valid, otherwise why not.</returns>
+    /// <summary>
+    /// Decodes a resource name from path segments. A slash in the name can be literal or encoded as %2F.
+    /// </summary>
+    /// <returns>Null if the name is valid, otherwise the error.</returns>
     public static RequestRefusal? ReadName(ReadOnlySpan<string> segments, out string name)
     {
         name = PercentEncoding.Decode(string.Join('/', segments!)) ?? "";
         if (name.Length == 0 && !segments.IsEmpty && segments is not [""])
-            return new RequestRefusal(ErrorCode.InvalidName, "The name in the path is not percent-encoded UTF-8.");
+            return new RequestRefusal(ErrorCode.InvalidName, "The name in the path is not valid percent-encoded UTF-8.");
         return ResourceName.Problem(name) is { } problem ? new RequestRefusal(ErrorCode.InvalidName, problem) : null;
     }
 
@@ -55,8 +60,13 @@ internal sealed class RequestTarget
         return new RequestTarget(Behind(pathBase, segments), query, pathBase);
     }
 
-    /// <summary>A proxy may have taken off the base's first segments, and the application have put them back there alone.</summary>
-    /// <returns>All of them, if they don't begin with the base or its end: then they are no path of ours.</returns>
+    /// <summary>
+    /// Removes the path base from the segments. The target may contain only the end of the base, if a proxy stripped
+    /// the first segments and the application restored them in the path base.
+    /// </summary>
+    /// <returns>
+    /// The remaining segments, or all segments if no part of the base matches, in which case no route matches either.
+    /// </returns>
     private static string[] Behind(PathString pathBase, string[] segments)
     {
         if (!pathBase.HasValue)
@@ -73,7 +83,8 @@ internal sealed class RequestTarget
         return segments;
     }
 
-    // A proxy's form of the target is "http://host/path"; the host was compared with the Host header by the server.
+    // A proxy sends the target in absolute form, "http://host/path". Kestrel has already compared the host with the
+    // Host header.
     private static ReadOnlySpan<char> PathOf(ReadOnlySpan<char> target)
     {
         int scheme = target.IndexOf("://");

@@ -4,15 +4,15 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// Where a search goes on: in which group, and after which name there. Callers are given it as a text, GROUP:KIND:NAME, and send it
-/// back as it is.
+/// The position at which a search resumes: a group and the last name returned from it. Callers receive it as
+/// GROUP:KIND:NAME and send it back unchanged.
 /// </summary>
 internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string Name)
 {
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{Group}:{HoldingJson.KindName(Kind)}:{Name}");
 
-    /// <summary>Takes the field "after"; without it a search begins at its beginning.</summary>
+    /// <summary>Reads the "after" field. Without it, the search starts from the beginning.</summary>
     public static SearchCursor Read(RequestFields fields, int groups)
     {
         if (fields.Text("after") is not { } text)
@@ -23,7 +23,7 @@ internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string
         {
             return new SearchCursor(number, known, name);
         }
-        fields.Refuse(ErrorCode.InvalidRequest, "\"after\" is the \"next\" of an earlier answer.");
+        fields.Refuse(ErrorCode.InvalidRequest, "\"after\" must be the \"next\" value of an earlier response.");
         return default;
     }
 }

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// How session ids are written over HTTP. An id is unique within its group, so in a cluster with several groups the
-/// group's number comes first, "3-1234"; with a single group the id is all there is, "1234".
+/// The format of session ids over HTTP. An id is unique only within its group, so a cluster with several groups
+/// prefixes the group number ("3-1234"). A cluster with one group uses the plain id ("1234").
 /// </summary>
 internal readonly record struct SessionIdFormat(int Groups, int Group)
 {
@@ -12,7 +12,7 @@ internal readonly record struct SessionIdFormat(int Groups, int Group)
         ? sessionId.ToString(CultureInfo.InvariantCulture)
         : string.Create(CultureInfo.InvariantCulture, $"{Group}-{sessionId}");
 
-    /// <summary>The session's group and id; null if the text is no session id.</summary>
+    /// <summary>Returns the session's group and id, or null if the text is not a valid session id.</summary>
     public static (int Group, long Id)? Parse(string text, int groups)
     {
         if (groups == 1)
@@ -23,15 +23,15 @@ internal readonly record struct SessionIdFormat(int Groups, int Group)
             : null;
     }
 
-    /// <summary>What <see cref="Parse"/> accepts, for an error message.</summary>
+    /// <summary>Describes the format that <see cref="Parse"/> accepts, for an error message.</summary>
     public static string Allowed(int groups) => groups == 1
-        ? "A session id is a whole number from 1 on."
-        : $"A session id is its group's number, from 0 to {groups - 1}, a dash, and a whole number from 1 on: 0-1234.";
+        ? "A session id must be a positive integer."
+        : $"A session id must be a group number from 0 to {groups - 1}, a dash and a positive integer, for example 0-1234.";
 
     private static bool IsId(ReadOnlySpan<char> text, out long id) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out id) && id > 0;
 
-    // Without leading zeros, so that there is one way to write each id.
+    // Reject leading zeros, so that each id has exactly one spelling.
     private static bool IsGroup(ReadOnlySpan<char> text, int groups, out int group) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out group) && group < groups
         && (text.Length == 1 || text[0] != '0');

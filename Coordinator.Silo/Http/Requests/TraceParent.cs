@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>The trace that a request belongs to, as W3C Trace Context has it.</summary>
+/// <summary>Parses the traceparent header of W3C Trace Context.</summary>
 internal static class TraceParent
 {
     private const int TraceIdAt = 3;
@@ -11,12 +11,16 @@ internal static class TraceParent
 
     private static readonly SearchValues<char> Hex = SearchValues.Create("0123456789abcdef");
 
-    /// <returns>Empty when there is none, or one that cannot be read: the standard wants that passed over.</returns>
+    /// <summary>
+    /// Returns the request's trace id, or an empty string if the header is missing or malformed. The standard requires
+    /// ignoring malformed headers.
+    /// </summary>
     public static string TraceIdOf(HttpRequest request)
     {
         if (request.Headers["traceparent"] is not [{ } header])
             return "";
-        // version "-" trace id "-" parent id "-" flags; later versions may say more after another "-".
+        // The format is version "-" trace id "-" parent id "-" flags. Later versions may append fields after another
+        // "-".
         bool fits = header.Length >= Length && header[2] == '-' && header[35] == '-' && header[52] == '-'
             && IsHex(header.AsSpan(0, 2)) && !header.StartsWith("ff", StringComparison.Ordinal)
             && (header.Length == Length || (header[Length] == '-' && !header.StartsWith("00", StringComparison.Ordinal)))

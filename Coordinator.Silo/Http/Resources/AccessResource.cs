@@ -5,8 +5,9 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/access: the access policy as a whole. /v1/access/me: who the caller is to this silo. /v1/access/quotas: what there is of that
-/// which quotas bound.</summary>
+/// <summary>
+/// Serves /v1/access (the access policy), /v1/access/me (the caller's identity) and /v1/access/quotas (quota usage).
+/// </summary>
 internal sealed class AccessResource(CheckedGateway gateway)
 {
     public IReadOnlyList<HttpRoute> Routes =>
@@ -28,13 +29,17 @@ internal sealed class AccessResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// The first group decides on the version; each other one takes the same policy. Where a group has a later one, by somebody who
-    /// is as quick or from a backup, this one goes to all again, above that: in the end all have the same. Safe to repeat.
+    /// Writes the policy to all groups. The first group assigns the version, and the other groups store the same
+    /// policy.
     /// </summary>
+    /// <remarks>
+    /// If a group has a later version, from a concurrent writer or a backup, the policy is sent to all groups again
+    /// with a higher version. All groups therefore converge. The request is safe to retry.
+    /// </remarks>
     private async Task PutAsync(HttpContext context, RequestTarget target)
     {
         RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
-        // As GET tells it, so that what was read can be sent back changed.
+        // The field has the same name as in a GET response, so that a caller can edit the response and send it back.
         long? expected = fields.NonNegativeNumber("version");
         PutAccessPolicy put = new() { Policy = AccessPolicyJson.Read(fields) };
         if (expected is { } version)
@@ -44,7 +49,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
             await Problems.WriteAsync(context, refusal);
             return;
         }
-        // What is wrong with the policy itself the group says.
+        // An invalid policy skips this check, so that the group reports the validation error.
         if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRefusalAsync(context) is { } notYet)
         {
             await Problems.WriteAsync(context, notYet.Error, notYet.Message);
@@ -53,7 +58,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
         int group = 0, taken = 0;
         while (group < gateway.Groups)
         {
-            // Once a group has it all are to have it, whoever hangs up; and it is one request, however many groups there are.
+            // After the first group has the policy, finish even if the caller disconnects. The quota is charged once
+            // for all groups.
             CommandAnswer answer = await gateway.ExecuteAsync(
                 group, new Command { PutAccessPolicy = put.Clone() }, InterfaceServices.CallerOf(context),
                 taken == 0 ? context.RequestAborted : CancellationToken.None, isCounted: taken == 0);
@@ -82,13 +88,12 @@ internal sealed class AccessResource(CheckedGateway gateway)
     {
         string who = taken == 1 ? "group 0 has it" : $"groups 0 to {taken - 1} have it";
         string why = refusal.Message.Length > 0 ? refusal.Message : ErrorText.Of(refusal.Result.Error);
-        return $"The policy has not come to all groups: {who}, and group {group} answers: {why} "
-            + "Put it again, without \"version\" or with the one that GET /v1/access tells now.";
+        return $"The policy was not applied to all groups: {who}, but group {group} responded: {why} Send the policy again, without \"version\" or with the current version from GET /v1/access.";
     }
 
     /// <summary>
-    /// An earlier program that leads a group would take the policy without its quotas, and say nothing. Once a group has the level no
-    /// such program is left in it (rule 25).
+    /// Checks that every group's feature level supports quotas. A leader that runs an earlier version would silently
+    /// drop the policy's quotas. A group at the required level has no such member (rule 25).
     /// </summary>
     private async Task<ClusterAnswer?> FindQuotaRefusalAsync(HttpContext context)
     {
@@ -103,8 +108,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
                 return new ClusterAnswer
                 {
                     Error = ErrorCode.MemberNotUpgraded,
-                    Message = $"Quotas need feature level {FeatureLevels.Quotas}, and group {group} is at {level}: upgrade all silos, then "
-                        + $"confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
+                    Message = $"Quotas require feature level {FeatureLevels.Quotas}, but group {group} is at level {level}. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
                 };
             }
         }
@@ -127,7 +131,10 @@ internal sealed class AccessResource(CheckedGateway gateway)
             answer.QuotasEnforced, answer.Quotas.Select(use => QuotaJson.Of(use, gateway.WatchesOf)), answer.More));
     }
 
-    /// <summary>What he may do is the group's to tell: while this silo can't find that out, it says who he is alone.</summary>
+    /// <summary>
+    /// Returns the caller's identity and permissions. The permissions come from the group and are omitted if the query
+    /// fails.
+    /// </summary>
     private async Task DescribeCallerAsync(HttpContext context)
     {
         Caller caller = InterfaceServices.CallerOf(context);

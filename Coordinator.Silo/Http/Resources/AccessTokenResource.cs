@@ -6,8 +6,8 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// /v1/access/tokens: makes, lists and ends access tokens. Invariant: a token is told once, to whoever made it; the cluster keeps
-/// its hash alone.
+/// Serves /v1/access/tokens, which creates, lists and revokes access tokens. A token is returned only once, to its
+/// creator. The cluster stores only its hash.
 /// </summary>
 internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
@@ -29,13 +29,13 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         CreateAccessToken create = new()
         {
             Hash = AccessTokenCache.HashOf(token),
-            Identity = fields.Text("identity", text => string.IsNullOrEmpty(text) ? "It is missing." : ResourceName.LabelProblem(text), ErrorCode.InvalidRequest),
+            Identity = fields.Text("identity", text => string.IsNullOrEmpty(text) ? "A value is required." : ResourceName.LabelProblem(text), ErrorCode.InvalidRequest),
             Groups = { fields.Texts("groups") },
             CreatedUnixMs = now.ToUnixTimeMilliseconds(),
             ExpiresUnixMs = livesUs is { } us ? now.AddMicroseconds(us).ToUnixTimeMilliseconds() : 0,
             Note = fields.Text("note", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
         };
-        fields.RequireGroup(0, "access tokens");
+        fields.RequireGroup(0, "the access token request");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateAccessToken = create }, fields) is not { Result: var result })
             return;
         await Answers.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
@@ -50,7 +50,7 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
             AfterTokenId = fields.Id("after", required: false),
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
         };
-        fields.RequireGroup(0, "access tokens");
+        fields.RequireGroup(0, "the access token request");
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAccessTokens = list }, fields) is { } answer)
             await Answers.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(answer.AccessTokens.Select(ToJson), answer.More));
     }
@@ -59,8 +59,8 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
     {
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         if (!long.TryParse(parameters[0], NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
-            fields.Refuse(ErrorCode.InvalidRequest, "A token's id is a whole number from 1 on; GET /v1/access/tokens tells it.");
-        fields.RequireGroup(0, "access tokens");
+            fields.Refuse(ErrorCode.InvalidRequest, "A token id must be a positive integer. GET /v1/access/tokens lists the ids.");
+        fields.RequireGroup(0, "the access token request");
         Command command = new() { EndAccessToken = new EndAccessToken { TokenId = id } };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
             await Answers.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));

@@ -3,7 +3,10 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/audit: who has changed what, as the log has it. /v1/audit/refusals: whom this silo has refused.</summary>
+/// <summary>
+/// Serves <c>/v1/audit</c> (the changes recorded in the log) and <c>/v1/audit/refusals</c> (the requests that this silo
+/// rejected).
+/// </summary>
 internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refusals, EventStreams streams)
 {
     public IReadOnlyList<HttpRoute> Routes =>
@@ -34,11 +37,13 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refus
             await Answers.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(answer.Audit.Select(AuditRecordJson.Of), answer.More));
     }
 
-    /// <summary>The right to read the audit log is the group's to tell.</summary>
+    /// <summary>
+    /// Lists this silo's rejections after the group has confirmed that the caller is allowed to read the audit log.
+    /// </summary>
     private async Task ListRefusalsAsync(HttpContext context, RequestTarget target)
     {
         RequestFields fields = QueryString.Read(target.Query);
-        fields.RequireGroup(0, "the right to read this");
+        fields.RequireGroup(0, "the permission check");
         Query query = new() { CheckAccess = new CheckAccess { Permission = Permission.Administer } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is null)
             return;

@@ -6,7 +6,8 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// /v1/config: list, watch, get, put, delete, compact, rollback. All after /v1/config/ is the key; values are raw bodies.
+/// Serves /v1/config: list, watch, get, put, delete, compact and rollback. The path after /v1/config/ is the key, and
+/// the raw body is the value.
 /// </summary>
 internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams)
 {
@@ -18,7 +19,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         new("GET", "/v1/config/{name}", HttpRoute.WithName(GetAsync)),
         new("PUT", "/v1/config/{name}", HttpRoute.WithName(PutAsync)),
         new("DELETE", "/v1/config/{name}", HttpRoute.WithName(DeleteAsync)),
-        // No key stands before these verbs: they are about all keys, or about those of a prefix.
+        // These actions have no key in the path, because they apply to all keys or to a prefix.
         new("POST", "/v1/config/compact", (context, target, _) => CompactAsync(context, target)),
         new("POST", "/v1/config/rollback", (context, target, _) => RollBackAsync(context, target)),
     ];
@@ -35,9 +36,9 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     {
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
-        // Rolling everything back by leaving a field out is too easily a mistake: the empty prefix has to be said.
+        // Require an explicit empty prefix, so that omitting the field cannot roll back all keys by accident.
         if (!fields.Has("prefix"))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"prefix\" is missing; the empty one means all keys.");
+            fields.Refuse(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
         command.RollBackConfig = new RollBackConfig
         {
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
@@ -69,7 +70,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (await RequestBody.ReadAsync(context, Limits.ValueBytesMax) is not { } value)
         {
             await Problems.WriteAsync(
-                context, ErrorCode.ValueTooLarge, $"The value is over {Limits.ValueBytesMax} bytes.");
+                context, ErrorCode.ValueTooLarge, $"The value exceeds the limit of {Limits.ValueBytesMax} bytes.");
             return;
         }
         command.PutConfig = new PutConfig
@@ -123,7 +124,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(answer.Position).Format(entry.SessionId);
         if (EntityTag.TryAnswerNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
             return;
-        // The native client may have stored any text as its type; what is no header can't be sent as one.
+        // The native client can store any text as the content type, including text that is not a valid header value.
         context.Response.ContentType = IsMediaType(entry.ContentType) ? entry.ContentType : DefaultContentType;
         await Answers.WriteBodyAsync(context, entry.Value.Memory);
     }
@@ -162,13 +163,13 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (request.Headers.ContentEncoding.Count > 0)
         {
             return new RequestRefusal(
-                ErrorCode.UnsupportedContentType, "A Content-Encoding is not kept: send the value as it is.");
+                ErrorCode.UnsupportedContentType, "Content-Encoding is not supported. Send the value unencoded.");
         }
 
         if (request.ContentType is null || IsMediaType(request.ContentType))
             return null;
         return new RequestRefusal(ErrorCode.UnsupportedContentType,
-            $"\"{request.ContentType}\" is not a media type of up to {Limits.LabelBytesMax} ASCII characters.");
+            $"\"{request.ContentType}\" is not a valid media type of at most {Limits.LabelBytesMax} ASCII characters.");
     }
 
     public static bool IsMediaType(string text) =>

@@ -4,7 +4,8 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// /v1/forced-releases: lists which holdings were taken from their holders, by whom and why; oldest first.
+/// Serves /v1/forced-releases, which lists the grants that were forcibly released, with the caller and the reason,
+/// oldest first.
 /// </summary>
 internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
 {

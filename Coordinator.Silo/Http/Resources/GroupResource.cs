@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// /v1/groups/{group}: describes the peers, adds or removes one, transfers leadership. /v1/confirm-upgrade: for all
-/// groups.
+/// Serves /v1/groups/{group}, which lists, adds and removes peers and transfers leadership, and /v1/confirm-upgrade,
+/// which applies to all groups.
 /// </summary>
 internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
@@ -54,7 +54,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         if (!IsNumber(parameters[0], out int group) || !IsId(parameters[1], out long peer))
         {
             await Problems.WriteAsync(
-                context, ErrorCode.InvalidRequest, "A group is a whole number from 0 on, a peer id one from 1 on.");
+                context, ErrorCode.InvalidRequest, "The group must be a non-negative integer, and the peer id must be a positive integer.");
             return;
         }
         ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peer } };
@@ -77,7 +77,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         if (fields.Flag("formerHoldersStopped") != true)
         {
             fields.Refuse(ErrorCode.InvalidRequest,
-                "Whoever held something before the restore may still work under it. If nobody does any more, say \"formerHoldersStopped\": true.");
+                "Processes that held locks before the restore may still be running. If all of them have stopped, send \"formerHoldersStopped\": true.");
         }
         fields.RequireGroup(group, "the path");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { EndHoldBack = new EndHoldBack() }, fields) is null)
@@ -85,7 +85,9 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
     }
 
-    /// <summary>Confirms one group after the other and stops at the first refusal. Safe to repeat.</summary>
+    /// <summary>
+    /// Confirms the upgrade in each group in turn and stops at the first error. The request is safe to retry.
+    /// </summary>
     private async Task ConfirmAsync(HttpContext context, RequestTarget target)
     {
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
@@ -101,8 +103,11 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
     }
 
-    /// <param name="target">Its query has to be empty; null: <paramref name="fields"/> were read from the query.</param>
-    /// <returns>Null when it was refused; the refusal has been written then.</returns>
+    /// <summary>Validates and executes an administration request.</summary>
+    /// <param name="target">
+    /// The target, whose query must be empty, or null if <paramref name="fields"/> came from the query.
+    /// </param>
+    /// <returns>The response, or null if an error response has been written.</returns>
     private async Task<ClusterAnswer?> ExecuteAsync(
         HttpContext context, RequestFields fields, RequestTarget? target, ClusterRequest request)
     {
@@ -132,7 +137,9 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         group.Peers.Select(peer =>
             new PeerJson(peer.PeerId, peer.Role, peer.State, peer.Silo, peer.AppliedIndex, peer.LastIndex, JsonFormat.OmitEmpty(peer.Detail))));
 
-    /// <summary>The peer's present role: a repeated request may find the learner promoted.</summary>
+    /// <summary>
+    /// Returns the peer's current role. A retried request may find that the learner has been promoted.
+    /// </summary>
     private static string RoleOf(ClusterAnswer answer) =>
         answer.Group?.Peers.FirstOrDefault(peer => peer.PeerId == answer.PeerId)?.Role ?? "learner";
 
@@ -142,14 +149,14 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
             return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(CommandRules.NonceBytes));
         if (Guid.TryParse(text, out Guid nonce))
             return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
-        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" is not a UUID.");
+        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         return ByteString.Empty;
     }
 
     private static RouteHandler WithGroup(Func<HttpContext, RequestTarget, int, Task> next) => (context, target, parameters) =>
         IsNumber(parameters[0], out int group)
             ? next(context, target, group)
-            : Problems.WriteAsync(context, ErrorCode.InvalidRequest, "A group is a whole number from 0 on.");
+            : Problems.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
 
     private static bool IsNumber(string text, out int number) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number);

@@ -3,8 +3,11 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>GET for one kind of holding: one by name, or a page of them; for elections also a stream of who leads.</summary>
-/// <param name="streams">For elections, whose leader can be observed; otherwise null.</param>
+/// <summary>
+/// Serves the GET routes for one kind of grant: a single resource by name, a page of resources and, for elections, a
+/// stream of leaders.
+/// </summary>
+/// <param name="streams">The event streams for elections, or null for other kinds.</param>
 internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind kind, EventStreams? streams = null)
 {
     private readonly string _plural = kind switch

@@ -4,13 +4,15 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// What sessions hold, of one kind: /v1/locks, /v1/semaphores, /v1/elections. List, get, and the verbs of the kind. The
-/// last segment of a POST is the verb, all before it the name.
+/// Serves /v1/locks, /v1/semaphores or /v1/elections: list, get and the actions of that kind. In a POST, the last path
+/// segment is the action and the preceding segments are the name.
 /// </summary>
 internal sealed class HoldingResource(
     CheckedGateway gateway, HttpInterfaceOptions options, HoldingKind kind, EventStreams? streams = null)
 {
-    /// <summary>The word for a wait without an end; a negative number is too easily made by mistake.</summary>
+    /// <summary>
+    /// The keyword for a wait without a timeout. A negative number would be too easy to send by mistake.
+    /// </summary>
     public const string Unbounded = "unbounded";
 
     private readonly HoldingQueryResource _pages = new(gateway, kind, streams);
@@ -28,7 +30,7 @@ internal sealed class HoldingResource(
         HoldingKind.Election =>
             [("campaign", Acquire), ("resign", Release), ("proclaim", Proclaim), ("hand-over", HandOver)],
         HoldingKind.Semaphore => [("acquire", Acquire), ("release", Release)],
-        _ => throw new InvalidOperationException($"No session holds a {kind}."),
+        _ => throw new InvalidOperationException($"A {kind} is not held by a session."),
     };
 
     private HttpRoute ToRoute((string Verb, Action<Command, string, RequestFields> Fill) one) => new(
@@ -119,7 +121,8 @@ internal sealed class HoldingResource(
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
             return;
         if (command.AcquireLock is not null && result.Outcome != Outcome.Granted)
-            // Cancelled, by a repeat or before it: no error of the command, and nothing is held (rule 16).
+            // The wait was canceled by a retry or before it arrived. The command succeeded, but nothing was granted
+            // (rule 16).
             await Problems.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
         else
             await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));

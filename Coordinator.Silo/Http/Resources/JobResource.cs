@@ -3,7 +3,7 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Scheduled jobs as people see them: what there is, and to pause, resume, run or remove one.</summary>
+/// <summary>Serves the operator routes for scheduled jobs: list, get, pause, resume, run now and remove.</summary>
 internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     public const string Path = "/v1/jobs";
@@ -71,7 +71,7 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             await Answers.WriteAsync(context, ResponseJson.Default.JobPageJson, new(answer.Jobs.Select(JobJson.Of), answer.More));
     }
 
-    /// <summary>How many past runs of a job are wanted.</summary>
+    /// <summary>Reads the number of past runs to return for each job.</summary>
     private static int RunsOf(RequestFields fields, int byDefault) => (int)Math.Min(fields.NonNegativeNumber("runs") ?? byDefault, int.MaxValue);
 }
 

@@ -3,7 +3,9 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>What an instance does that runs a job: it schedules the job, starts a run that is due, and says how that ended.</summary>
+/// <summary>
+/// Serves the routes for instances that run jobs: register the schedule, start a due run and report its outcome.
+/// </summary>
 internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     private static readonly string[] Outcomes = [.. JobJson.Outcomes.Where(outcome => outcome.Value != RunOutcome.Lost).Select(outcome => outcome.Key)];
@@ -37,7 +39,7 @@ internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOption
     };
 
     private static string? ScheduleProblem(string? text) =>
-        string.IsNullOrEmpty(text) ? "a job has a schedule, in words that its instances understand." : ResourceName.LabelProblem(text);
+        string.IsNullOrEmpty(text) ? "a job requires a schedule, in a format that its instances understand." : ResourceName.LabelProblem(text);
 
     private static void Start(Command command, string name, RequestFields fields) => command.AcquireLock = new AcquireLock
     {
@@ -63,11 +65,11 @@ internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOption
         if (fields.Microseconds("retryAfterSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is { } retryAfterUs)
             result.RetryAfterUs = retryAfterUs;
         if (result.HasRetryAfterUs && result.Outcome is not (RunOutcome.Failed or RunOutcome.Stopped))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"retryAfterSeconds\" is for a run that has failed or was stopped.");
+            fields.Refuse(ErrorCode.InvalidRequest, "\"retryAfterSeconds\" is allowed only if the outcome is failed or stopped.");
         command.ReleaseLock = new ReleaseLock { Name = name, Token = fields.PositiveNumber("token"), Result = result };
     }
 
     private static string? MessageProblem(string? text) => System.Text.Encoding.UTF8.GetByteCount(text ?? "") > JobRules.MessageBytesMax
-        ? $"it is longer than {JobRules.MessageBytesMax} bytes of UTF-8."
+        ? $"the text exceeds {JobRules.MessageBytesMax} bytes of UTF-8."
         : ResourceName.LabelProblem(text);
 }

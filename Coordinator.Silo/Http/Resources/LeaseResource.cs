@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/leases: list, get, acquire, renew, release; without a session.</summary>
+/// <summary>Serves /v1/leases: list, get, acquire, renew and release. Leases need no session.</summary>
 internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     private readonly HoldingQueryResource _pages = new(gateway, HoldingKind.Lease);
@@ -63,7 +63,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             if (Guid.TryParse(nonce, out Guid known))
                 acquire.Nonce = ByteString.CopyFrom(known.ToByteArray(bigEndian: true));
             else
-                fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" is not a UUID.");
+                fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         }
         return new Command { AcquireLease = acquire };
     }

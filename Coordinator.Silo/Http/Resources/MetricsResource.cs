@@ -3,7 +3,7 @@ using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/metrics: what the silo measures of itself, for Prometheus.</summary>
+/// <summary>Serves /metrics, the silo's metrics in Prometheus format.</summary>
 internal static class MetricsResource
 {
     public static IReadOnlyList<HttpRoute> Routes => [new("GET", "/metrics", (context, _, _) => ReadAsync(context))];

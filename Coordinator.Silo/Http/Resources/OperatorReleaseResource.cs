@@ -4,7 +4,8 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// force-release and request-release for one kind of holding: takes it from its holder, or asks the holder to let go.
+/// Serves force-release, which revokes a grant, and request-release, which asks its holder to release it, for one kind
+/// of grant.
 /// </summary>
 internal sealed class OperatorReleaseResource(
     CheckedGateway gateway, HttpInterfaceOptions options, HoldingKind kind, string path)

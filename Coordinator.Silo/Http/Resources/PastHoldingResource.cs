@@ -3,7 +3,10 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/holdings/past: who had what, from when until when; the last that ended first. With a name also who holds that now.</summary>
+/// <summary>
+/// Serves /v1/holdings/past, the history of grants, most recently ended first. A query for one name also returns its
+/// current holders.
+/// </summary>
 internal sealed class PastHoldingResource(CheckedGateway gateway)
 {
     private static readonly Dictionary<HoldingEnd, string> Ends = new()
@@ -38,7 +41,7 @@ internal sealed class PastHoldingResource(CheckedGateway gateway)
         long at = fields.UnixMilliseconds("at");
         (list.FromUnixMs, list.ToUnixMs) = (at + fields.UnixMilliseconds("from"), at + fields.UnixMilliseconds("to"));
         if (isBoth)
-            fields.Refuse(ErrorCode.InvalidRequest, "Either \"at\" a time, or \"from\" and \"to\", not both.");
+            fields.Refuse(ErrorCode.InvalidRequest, "Specify either \"at\", or \"from\" and \"to\", but not both.");
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } answer)
         {
             await Answers.WriteAsync(context, ResponseJson.Default.PastHoldingPageJson, new(

@@ -10,7 +10,7 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>Releases of settings, and who runs with which.</summary>
+/// <summary>Serves the routes for settings rollouts and for the application instances that use them.</summary>
 internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     public const string Path = "/v1/releases";
@@ -49,7 +49,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
             : CheckByDefault;
         List<ConfigOperation> changes = TransactionJson.ReadOperations(fields, "changes");
         if (changes.Find(change => change is not ({ Put.BindSession: false } or { Delete: not null })) is not null)
-            fields.Refuse(ErrorCode.InvalidRequest, "A change is a put or a delete of a key that ends with no session.");
+            fields.Refuse(ErrorCode.InvalidRequest, "Each change must be a put or a delete, and a put cannot be bound to a session.");
         foreach (string key in changes.Select(KeyOf))
         {
             if (ResourceName.Problem(key) is { } problem)
@@ -58,7 +58,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
                 fields.Refuse(ErrorCode.InvalidName, $"\"{key}\" does not begin with \"{prefix}\".");
         }
         if (changes.Select(KeyOf).Distinct().Count() != changes.Count)
-            fields.Refuse(ErrorCode.DuplicateKey, "A key is there twice.");
+            fields.Refuse(ErrorCode.DuplicateKey, "\"changes\" contains the same key more than once.");
         await AnswerAsync(context, target, fields, async () =>
         {
             GatewayReleaseStore store = new(gateway, InterfaceServices.CallerOf(context));
@@ -106,7 +106,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
     private ReleaseFlow FlowFor(HttpContext context) =>
         new(new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context)), InterfaceServices.TimeOf(context));
 
-    /// <summary>Of a request whose fields are in the body: the query has to be empty.</summary>
+    /// <summary>Handles a request whose fields are in the body. The query string must be empty.</summary>
     private static Task AnswerAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
         QueryString.Read(target.Query).Validate() is { } refusal
             ? Problems.WriteAsync(context, refusal)

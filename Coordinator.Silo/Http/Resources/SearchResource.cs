@@ -5,12 +5,12 @@ using Coordinator.Silo.Access;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// /v1/holdings and /v1/keys: finds what is held, of all kinds, and which keys there are, by a part of a name. Invariant: an answer
-/// comes soon, however much there is to look at, with the place where the search goes on.
+/// Serves /v1/holdings and /v1/keys, which search grants of all kinds and configuration keys by part of a name. A
+/// response is returned quickly regardless of the amount of data, with a cursor to continue from.
 /// </summary>
 internal sealed class SearchResource(CheckedGateway gateway)
 {
-    /// <summary>Then whoever searches is told what was found so far, and asks on.</summary>
+    /// <summary>The time after which a search returns its partial results and a cursor to continue from.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
 
     public IReadOnlyList<HttpRoute> Routes =>
@@ -56,7 +56,9 @@ internal sealed class SearchResource(CheckedGateway gateway)
             (answer, entry) => new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
     }
 
-    /// <summary>Asks one group after the other, unless the request is for one, until the page is full or it has taken long enough.</summary>
+    /// <summary>
+    /// Queries the groups in order, or only the requested group, until the page is full or the time limit is reached.
+    /// </summary>
     private async Task SearchAsync(
         HttpContext context, RequestFields fields, string prefix, Func<SearchCursor, int, Query> ask,
         Func<QueryAnswer, int> count, Func<List<QueryAnswer>, SearchPageJson> toJson)
@@ -73,7 +75,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
             return;
         }
 
-        // The first part of a name says its group; a prefix that has it whole is about that one alone.
+        // The first segment of a name determines its group, so a prefix that contains the whole segment needs only that
+        // group.
         int? only = fields.RequestedGroup ?? GroupOfName.OfPrefix(prefix, gateway.Groups);
         SearchCursor? next = only is { } one && from.Group != one ? new SearchCursor(one, default, "") : from;
         List<QueryAnswer> answers = [];

@@ -3,7 +3,7 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>set-limit: changes the limit of a semaphore that is in use.</summary>
+/// <summary>Serves set-limit, which changes the limit of a semaphore that is in use.</summary>
 internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)
 {
     public IReadOnlyList<HttpRoute> Routes =>

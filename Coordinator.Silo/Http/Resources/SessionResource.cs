@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/sessions: create, list, get, keep alive, end.</summary>
+/// <summary>Serves /v1/sessions: create, list, get, keep-alive and close.</summary>
 internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     public IReadOnlyList<HttpRoute> Routes =>
@@ -25,12 +25,12 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         long? ttl = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
         if (ttl is null)
             fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
-        // A session is of one group, and is used with names of that group: those of a namespace are in one.
+        // A session belongs to one group and can use only that group's names. All names of a namespace are in the same
+        // group.
         string place = fields.Text("namespace", text => text is "" ? null : NamespaceProblem(text!), ErrorCode.InvalidName);
         if (place.Length == 0 && gateway.Groups > 1)
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "\"namespace\" is missing: this cluster has several groups, and it says in which one "
-                + "the session is. It is the first part, up to the '/', of the names that the session is for.");
+            fields.Refuse(ErrorCode.InvalidRequest, "\"namespace\" is required because this cluster has several groups. Set it to the part before the first '/' of the names that the session will use.");
         }
         else if (place.Length > 0 && NamespaceProblem(place) is null)
         {
@@ -64,7 +64,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         KeepAliveAnswer answer = await gateway.KeepAliveAsync(
             session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
-        // Keep-alives are gathered, and an answer names no position of its own: the group's present one is not older.
+        // Keep-alives are batched, and their responses carry no position. The group's current position is at least as
+        // recent.
         Answers.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
         if (answer.Error != ErrorCode.Ok)
         {
@@ -131,8 +132,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         session.Locks.Append(session.Metadata).Append(session.Caller).Append(session.SessionId.ToString(CultureInfo.InvariantCulture))
             .Any(words => words.Contains(text, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>For calls that need no fields: what is sent nevertheless is refused, not ignored.</summary>
-    /// <returns>With the group that the session says; null when it was refused, and the refusal has been written.</returns>
+    /// <summary>Validates a request that takes no fields. Any field that is sent is rejected, not ignored.</summary>
+    /// <returns>Fields that specify the session's group, or null if an error response has been written.</returns>
     private async Task<RequestFields?> ReadNoFieldsAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
     {
         RequestFields body = await JsonBody.ReadAsync(context, options.JsonBytesMax);
@@ -157,12 +158,12 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(16));
         if (Guid.TryParse(text, out Guid nonce))
             return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
-        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" is not a UUID.");
+        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         return ByteString.Empty;
     }
 
     private static string? NamespaceProblem(string text) =>
-        text.Contains('/', StringComparison.Ordinal) ? "A namespace has no '/'." : ResourceName.Problem(text);
+        text.Contains('/', StringComparison.Ordinal) ? "A namespace cannot contain '/'." : ResourceName.Problem(text);
 }
 
 internal sealed record SessionPageJson(IEnumerable<SessionJson> Sessions, bool More, string? Next);

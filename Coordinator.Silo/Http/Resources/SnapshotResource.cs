@@ -5,7 +5,9 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/groups/{group}/snapshot: all that the group is, as a file, for an operator.</summary>
+/// <summary>
+/// Serves /v1/groups/{group}/snapshot, which lets an operator download the group's complete state as a file.
+/// </summary>
 internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender streams)
 {
     public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/groups/{group}/snapshot", SaveAsync)];
@@ -19,7 +21,7 @@ internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender st
         }
         if (!int.TryParse(parameters[0], NumberStyles.None, CultureInfo.InvariantCulture, out int group))
         {
-            await Problems.WriteAsync(context, ErrorCode.InvalidRequest, "A group is a whole number from 0 on.");
+            await Problems.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
             return;
         }
         using SavedGroup saved = await gateway.SaveAsync(group, InterfaceServices.CallerOf(context), context.RequestAborted);

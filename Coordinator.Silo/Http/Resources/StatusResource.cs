@@ -5,7 +5,7 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/status, and /health/live, /health/started and /health/ready.</summary>
+/// <summary>Serves /v1/status, /health/live, /health/started and /health/ready.</summary>
 internal sealed class StatusResource(CheckedGateway gateway)
 {
     private volatile bool _hasBeenReady;
@@ -18,7 +18,10 @@ internal sealed class StatusResource(CheckedGateway gateway)
         new("GET", "/health/ready", (context, _, _) => ReadyAsync(context)),
     ];
 
-    /// <summary>Whoever watches over the process asks so. He has no token, may not know its name, and learns nothing but whether it serves.</summary>
+    /// <summary>
+    /// Returns whether the request is a health check. Probes have no token and may not know the host name, and they
+    /// learn only whether the silo is serving.
+    /// </summary>
     public static bool IsHealth(HttpContext context) => RequestTarget.Of(context).Segments is ["health", "live" or "started" or "ready"];
 
     private bool IsReady => gateway.Gateways.All(group => group.IsReady);
@@ -26,11 +29,14 @@ internal sealed class StatusResource(CheckedGateway gateway)
     private Task StatusAsync(HttpContext context) =>
         Answers.WriteAsync(context, ResponseJson.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
 
-    /// <summary>Live means that the process answers, and nothing more.</summary>
+    /// <summary>Handles the liveness check, which only shows that the process responds.</summary>
     public static Task LiveAsync(HttpContext context) =>
         Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
 
-    /// <summary>As ready, until it is that for the first time; from then on as live.</summary>
+    /// <summary>
+    /// Handles the startup check. It behaves like the readiness check until the silo is first ready, and always
+    /// succeeds afterward.
+    /// </summary>
     private Task StartedAsync(HttpContext context)
     {
         _hasBeenReady = _hasBeenReady || (IsReady && gateway.Gateways.All(group => group.HasTakenPart()));
@@ -43,7 +49,7 @@ internal sealed class StatusResource(CheckedGateway gateway)
         if (IsReady && !gateway.Gateways.All(group => group.HasTakenPart()))
         {
             return Problems.WriteAsync(
-                context, "Starting", "The silo serves through others, and its own peers don't run yet: stop no other silo now.", StatusCodes.Status503ServiceUnavailable);
+                context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.", StatusCodes.Status503ServiceUnavailable);
         }
         return IsReady
             ? Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
@@ -54,12 +60,14 @@ internal sealed class StatusResource(CheckedGateway gateway)
     {
         int missing = gateway.Gateways.Count(group => !group.IsReady);
         return gateway.Groups == 1
-            ? "No leader with a quorum and a database that answers now; /v1/status says what each peer does."
-            : $"{missing} of {gateway.Groups} groups have no leader with a quorum and a database that answers now; /v1/status says what "
-                + "each peer does.";
+            ? "There is no leader with a quorum and a responsive database. See /v1/status for the state of each peer."
+            : $"{missing} of {gateway.Groups} groups have no leader with a quorum and a responsive database. See /v1/status for the state of each peer.";
     }
 
-    /// <summary>Sets the position headers where there is a single group: a position belongs to one.</summary>
+    /// <summary>
+    /// Returns the status of all groups. Sets the position headers only if there is a single group, because a position
+    /// belongs to one group.
+    /// </summary>
     private GroupStatus[] GetStatus(HttpContext context)
     {
         GroupStatus[] groups = [.. gateway.Gateways.Select(group => group.GetStatus())];

@@ -5,7 +5,8 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Silo.Http;
 
 /// <summary>
-/// /v1/txn: compares keys, and executes one list of operations if all comparisons hold, another one if not.
+/// Serves /v1/txn, which compares keys and executes one list of operations if all comparisons succeed, or another list
+/// otherwise.
 /// </summary>
 internal sealed class TransactionResource(CheckedGateway gateway)
 {
@@ -14,7 +15,7 @@ internal sealed class TransactionResource(CheckedGateway gateway)
 
     private async Task ExecuteAsync(HttpContext context, RequestTarget target)
     {
-        // Values travel in it: as large as a request may be, not as other bodies.
+        // A transaction carries values, so the general request limit applies instead of the smaller JSON body limit.
         RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJson.Read(fields);
@@ -27,7 +28,7 @@ internal sealed class TransactionResource(CheckedGateway gateway)
         CommandResult result = answer.Result;
         bool holds = result.Outcome == Outcome.Done;
         RepeatedField<ConfigOperation> branch = holds ? transaction.Then : transaction.Else;
-        // A repeat is told what was done, but no results: those are not kept.
+        // A retry returns the outcome without the operation results, which are not stored.
         if (result.Operations.Count != branch.Count)
             return new(holds, result.Revision, Results: null);
         return new(holds, result.Revision, branch.Zip(result.Operations, OperationResultJson (operation, done) => operation.OperationCase switch

@@ -3,10 +3,12 @@ using Coordinator.Silo.Access;
 
 namespace Coordinator.Silo.Http;
 
-/// <summary>/v1/sessions/{id}/wait and /cancel-wait: why a request of a session waits, and the end of that.</summary>
+/// <summary>
+/// Serves /v1/sessions/{id}/wait, which explains why a request is waiting, and /cancel-wait, which cancels the wait.
+/// </summary>
 internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
-    private const string WhichRequest = "One of \"requestId\" and \"entryIndex\" says which request is meant.";
+    private const string WhichRequest = "Specify exactly one of \"requestId\" and \"entryIndex\" to identify the request.";
 
     public IReadOnlyList<HttpRoute> Routes =>
     [

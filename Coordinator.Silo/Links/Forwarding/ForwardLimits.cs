@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// How many forwarded requests are open in one direction of a link. Those that wait for something have a limit of their own:
-/// thousands of them must not keep out the keep-alives and releases for which they wait. Thread-safe.
+/// Limits the pending forwarded requests in one direction of a link. Waiting requests have a separate limit, so that
+/// they cannot block the keep-alives and releases that they depend on. This type is thread-safe.
 /// </summary>
 internal sealed class ForwardLimits(LinkOptions options)
 {
@@ -18,7 +18,8 @@ internal sealed class ForwardLimits(LinkOptions options)
         _ => false,
     };
 
-    /// <returns>False: there are as many as there may be.</returns>
+    /// <summary>Counts a new request.</summary>
+    /// <returns>False if the limit has been reached.</returns>
     public bool TryEnter(bool waits)
     {
         if (waits ? Interlocked.Increment(ref _waits) <= options.OpenWaitsMax : Interlocked.Increment(ref _requests) <= options.OpenRequestsMax)

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>A client's request that another silo has forwarded to this one, while it is worked on.</summary>
+/// <summary>A client request that another silo has forwarded to this silo and that is being processed.</summary>
 public sealed class ForwardedCall
 {
     private readonly Action<ForwardedAnswer> _reply;
@@ -20,10 +20,14 @@ public sealed class ForwardedCall
 
     public ForwardedRequest Request { get; }
 
-    /// <summary>Nobody waits any longer: the caller has left, or the link is lost. What was asked for stays.</summary>
+    /// <summary>
+    /// Gets a token that is canceled when the caller disconnects or the link is lost. Cancellation does not undo the
+    /// request.
+    /// </summary>
     public CancellationToken Abandoned { get; }
 
-    /// <summary>Sends one answer; the last says so.</summary>
+    /// <summary>Sends one response. The final response must have <c>Last</c> set.</summary>
+    /// <param name="answer">The response to send.</param>
     public void Reply(ForwardedAnswer answer)
     {
         ArgumentNullException.ThrowIfNull(answer);

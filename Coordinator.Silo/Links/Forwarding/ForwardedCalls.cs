@@ -4,29 +4,30 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// The requests that the other silo has forwarded to this one over one link. Invariant: when <see cref="EndAsync"/> has
-/// ended, none is worked on any more.
+/// Processes the requests that the other silo has forwarded over one link. No request is in progress after
+/// <see cref="EndAsync"/> completes.
 /// </summary>
 internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, string silo)
 {
-    // Answers up to this size are sent whatever else waits. They are as many as requests at the most.
+    // Responses up to this size bypass the send queue's limit. Their number is bounded by the number of requests.
     private const int SmallBytesMax = 4096;
 
     private readonly ConcurrentDictionary<long, (CancellationTokenSource Abandoned, Task Work)> _open = new();
     private readonly ForwardLimits _limits = new(context.Options);
 
-    /// <returns>Null, or what is wrong: the link can't be used any further.</returns>
+    /// <summary>Starts processing a request.</summary>
+    /// <returns>Null on success, otherwise a protocol error that makes the link unusable.</returns>
     public string? Begin(long id, ForwardedRequest request)
     {
         if (request.RequestCase == ForwardedRequest.RequestOneofCase.None)
         {
-            Reply(id, ForwardedAnswers.Failed(ErrorCode.InvalidRequest, "This silo does not know such a request."));
+            Reply(id, ForwardedAnswers.Failed(ErrorCode.InvalidRequest, "This server does not support the forwarded request type."));
             return null;
         }
         bool waits = ForwardLimits.Waits(request);
         if (!_limits.TryEnter(waits))
         {
-            Reply(id, ForwardedAnswers.Failed(ErrorCode.Overloaded, "Too many forwarded requests are open."));
+            Reply(id, ForwardedAnswers.Failed(ErrorCode.Overloaded, "Too many forwarded requests are pending."));
             return null;
         }
         CancellationTokenSource abandoned = new();
@@ -35,7 +36,7 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
         {
             abandoned.Dispose();
             _limits.Leave(waits);
-            return $"Two open requests have the number {id}.";
+            return $"Two pending requests have the same correlation id {id}.";
         }
         ForwardedCall call = new(silo, request, answer => Reply(id, answer), abandoned.Token);
         _ = Task.Run(() => WorkAsync(id, call, waits, work));
@@ -63,12 +64,12 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
         }
         catch (OperationCanceledException) when (call.Abandoned.IsCancellationRequested)
         {
-            // Nobody waits for an answer.
+            // The caller no longer waits for a response.
         }
         catch (Exception e)
         {
             context.Log.ForwardedFailed(e, silo);
-            call.Fail(ErrorCode.OutcomeUnknown, "The request failed in the silo that it was forwarded to.");
+            call.Fail(ErrorCode.OutcomeUnknown, "The request failed with an internal error on the server that it was forwarded to.");
         }
         finally
         {
@@ -80,24 +81,28 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
     }
 
     /// <summary>
-    /// Always answers: whoever is told nothing waits. Large answers that don't fit what waits are told as lost, which says to ask again,
-    /// and take neither the small ones with them, grants and keep-alives, nor the link, which carries Raft too.
+    /// Sends a response. A response is always sent, because the caller would otherwise wait indefinitely.
     /// </summary>
+    /// <remarks>
+    /// A large response that does not fit in the send queue is replaced by OutcomeUnknown, which prompts a retry. It
+    /// therefore affects neither small responses, such as grants and keep-alives, nor the link, which also carries Raft
+    /// messages.
+    /// </remarks>
     private void Reply(long id, ForwardedAnswer answer)
     {
         int bytes = answer.CalculateSize();
         if (bytes > context.Options.FrameBytesMax / 2)
         {
-            // To ask again would not help. What was asked for is done, unless it was a read.
+            // A retry would not help. Unless the request was a read, it has been applied.
             answer = ForwardedAnswers.Failed(
-                answer.Query is null ? ErrorCode.OutcomeUnknown : ErrorCode.AnswerTooLarge, "The answer is too large to be handed back.");
+                answer.Query is null ? ErrorCode.OutcomeUnknown : ErrorCode.AnswerTooLarge, "The response is too large to return over the link between the servers.");
             bytes = 0;
         }
         LinkFrame frame = new() { CorrelationId = id, Answer = answer };
         if (outbox.TryForward(frame))
             return;
         if (bytes > SmallBytesMax)
-            frame.Answer = ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, "The answer does not fit what waits for this silo.");
+            frame.Answer = ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, "The response was dropped because the send queue between the servers is full.");
         outbox.Send(frame);
     }
 
@@ -109,7 +114,7 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
         }
         catch (ObjectDisposedException)
         {
-            // It has ended in this moment.
+            // The request completed concurrently.
         }
     }
 }

@@ -4,10 +4,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>
-/// The requests that this silo has forwarded over one link and that are not answered yet. Invariant: each ends once, with
-/// a last answer, its caller's leaving, or a failure when the link is lost; nothing is ever sent twice (rule 15).
-/// </summary>
+/// <summary>Tracks the pending requests that this silo has forwarded over one link.</summary>
+/// <remarks>
+/// Each request ends exactly once: with its final response, when its caller cancels, or with an error when the link is
+/// lost. No request is ever sent twice (rule 15).
+/// </remarks>
 internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, string silo)
 {
     private readonly Lock _lock = new();
@@ -16,7 +17,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
     private long _lastId;
     private bool _lost;
 
-    /// <summary>Sends the request, and gives its answers as they come.</summary>
+    /// <summary>Sends the request and yields its responses as they arrive.</summary>
     public async IAsyncEnumerable<ForwardedAnswer> AskAsync(
         ForwardedRequest request, [EnumeratorCancellation] CancellationToken abandoned)
     {
@@ -24,7 +25,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
         bool waits = ForwardLimits.Waits(request);
         if (!_limits.TryEnter(waits))
         {
-            yield return ForwardedAnswers.Failed(ErrorCode.Overloaded, $"Too many requests to silo {silo} are open.");
+            yield return ForwardedAnswers.Failed(ErrorCode.Overloaded, $"Too many requests to server {silo} are pending.");
             yield break;
         }
         long id = 0;
@@ -52,7 +53,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
         }
     }
 
-    /// <summary>Takes an answer that came; one that nobody waits for any longer is dropped.</summary>
+    /// <summary>Delivers a received response. A response to a request that is no longer pending is dropped.</summary>
     public void AnswerReceived(long id, ForwardedAnswer answer)
     {
         Channel<ForwardedAnswer>? answers;
@@ -63,7 +64,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
         }
         bool overflows = answers.Reader.Count >= options.UnreadAnswersMax;
         answers.Writer.TryWrite(overflows
-            ? ForwardedAnswers.Failed(ErrorCode.Overloaded, "The caller does not read the answers.")
+            ? ForwardedAnswers.Failed(ErrorCode.Overloaded, "The caller is not reading the responses fast enough.")
             : answer);
         if (!overflows && !answer.Last)
             return;
@@ -84,12 +85,13 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
         foreach (Channel<ForwardedAnswer> answers in open)
         {
             answers.Writer.TryWrite(ForwardedAnswers.Failed(
-                ErrorCode.OutcomeUnknown, $"The link with silo {silo} was lost before the answer came."));
+                ErrorCode.OutcomeUnknown, $"The link to server {silo} was lost before the response arrived."));
             answers.Writer.TryComplete();
         }
     }
 
-    /// <returns>False: the link is lost.</returns>
+    /// <summary>Registers a pending request.</summary>
+    /// <returns>False if the link is lost.</returns>
     private bool TryOpen(Channel<ForwardedAnswer> answers, out long id)
     {
         lock (_lock)
@@ -100,7 +102,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
     }
 
     private ForwardedAnswer NotSent() =>
-        ForwardedAnswers.Failed(ErrorCode.Overloaded, $"The request does not fit what waits for silo {silo}.");
+        ForwardedAnswers.Failed(ErrorCode.Overloaded, $"The request was not sent because the send queue for server {silo} is full.");
 
     private bool Close(long id)
     {

@@ -9,31 +9,34 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The outcome of a dial. A closed set.</summary>
+/// <summary>The closed set of outcomes of a connection attempt.</summary>
 internal abstract record DialOutcome
 {
     private DialOutcome()
     {
     }
 
-    /// <summary>Both sides have proved themselves, and the other one agrees. Of a knock the socket is closed already.</summary>
+    /// <summary>
+    /// Both sides have authenticated, and the other silo accepted. For a knock, the socket is already closed.
+    /// </summary>
     internal sealed record Agreed(HandshakeResult Result) : DialOutcome;
 
-    /// <param name="Proved">By a silo that knows the secret; or this silo is the one that refuses.</param>
+    /// <summary>The handshake was rejected.</summary>
+    /// <param name="Proved">Whether the rejection was authenticated with the cluster secret.</param>
     internal sealed record Refused(LinkRefusal Refusal, string Message, bool Proved) : DialOutcome;
 
     internal sealed record NotReached(string Reason) : DialOutcome;
 }
 
 /// <summary>
-/// The dialling side of the handshake. It proves itself first, to whoever listens at the configured address; a listener's
-/// proof comes only after that, so that a stranger is given nothing to guess the secret from.
+/// The connecting side of the handshake. It sends its proof first, to the configured address. The listener sends its
+/// proof only afterward, so that an unauthenticated caller gets no material for guessing the secret.
 /// </summary>
 internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 {
     private const string Path = "/v1/link";
 
-    // It outlasts a dial that a slow name server has taken all the time of.
+    // Shared across attempts, so that a slow DNS lookup that uses up one attempt's timeout benefits the next attempt.
     private readonly HostAddresses _addresses = new(peer.Address.IdnHost);
     private EndPoint? _connected;
 
@@ -43,7 +46,7 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         using ITimer timer = context.Time.CreateTimer(
             _ => deadline.Cancel(), null, context.Options.HandshakeTimeout, Timeout.InfiniteTimeSpan);
         ClientWebSocket socket = new();
-        DialOutcome outcome = new DialOutcome.NotReached("It took too long.");
+        DialOutcome outcome = new DialOutcome.NotReached("The connection attempt timed out.");
         try
         {
             await ConnectAsync(socket, deadline.Token);
@@ -65,12 +68,12 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         return outcome;
     }
 
-    /// <summary>Where TLS has failed, the outer exceptions say no more than that.</summary>
+    /// <summary>Returns the most specific message. For a TLS failure, the outer exceptions give no details.</summary>
     private static string ReasonOf(Exception e) => (e.GetBaseException() as AuthenticationException ?? e.InnerException ?? e).Message;
 
     private async Task ConnectAsync(ClientWebSocket socket, CancellationToken deadline)
     {
-        // The link has pings of its own. A proxy that is meant for browsing has no business between silos.
+        // The link sends its own pings. The system's web proxy must not be used between silos.
         socket.Options.KeepAliveInterval = TimeSpan.Zero;
         using SocketsHttpHandler handler = new()
         {
@@ -85,7 +88,7 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 
     private async ValueTask<Stream> ConnectAsync(int port, CancellationToken deadline)
     {
-        // Not awaited longer: name servers can't be told to stop.
+        // Stop waiting at the deadline, because a DNS lookup cannot be canceled.
         IPAddress[] addresses = await Task.Run(() => _addresses.Next(deadline), deadline).WaitAsync(deadline);
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
@@ -111,7 +114,7 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         if (frame!.Verdict is { } early)
             return new DialOutcome.Refused(early.Refusal, early.Message, Proved: false);
         if (frame.Challenge is not { } challenge)
-            return Refuse(LinkRefusal.BadHandshake, $"A hello is answered by a challenge, not by {frame.BodyCase}.");
+            return Refuse(LinkRefusal.BadHandshake, $"Expected a challenge in response to the hello, but received {frame.BodyCase}.");
         if (HandshakeRules.Check(challenge, peer.SiloId, context) is { Refusal: not LinkRefusal.Accepted } refusal)
             return Refuse(refusal.Refusal, refusal.Message);
 
@@ -124,14 +127,14 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         if (problem is not null)
             return Refuse(LinkRefusal.BadHandshake, problem);
         if (frame!.Verdict is not { } verdict)
-            return Refuse(LinkRefusal.BadHandshake, $"A proof is answered by a verdict, not by {frame.BodyCase}.");
+            return Refuse(LinkRefusal.BadHandshake, $"Expected a verdict in response to the proof, but received {frame.BodyCase}.");
         bool proved = LinkProofs.AreSame(proofs.OfVerdict(verdict), verdict.Proof);
         if (verdict.Refusal != LinkRefusal.Accepted)
             return new DialOutcome.Refused(verdict.Refusal, verdict.Message, proved);
         return proved
             ? new DialOutcome.Agreed(new HandshakeResult(
                 socket.Socket, peer.SiloId, challenge.Process, hello.Purpose, proofs, IsDialer: true))
-            : Refuse(LinkRefusal.WrongSecret, $"Whoever listens at {peer.Address} does not know the cluster's secret.");
+            : Refuse(LinkRefusal.WrongSecret, $"The server at {peer.Address} does not know the cluster secret.");
     }
 
     private LinkHello NewHello() => new()

@@ -4,16 +4,19 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The listening side of the handshake, up to the verdict: that is decided by <see cref="SiloLink"/>.</summary>
+/// <summary>
+/// The listening side of the handshake, except for the verdict, which <see cref="SiloLink"/> decides.
+/// </summary>
 internal sealed class HandshakeListener(LinkContext context)
 {
-    /// <returns>Null: refused, told so, and logged.</returns>
+    /// <summary>Authenticates a caller.</summary>
+    /// <returns>The result, or null if the caller was rejected. The rejection has then been sent and logged.</returns>
     public async Task<HandshakeResult?> ShakeHandsAsync(HandshakeSocket socket, string remote, CancellationToken deadline)
     {
         (LinkFrame? frame, byte[] helloMessage, string? problem) = await socket.ReceiveAsync(deadline);
         if (frame?.Hello is not { } hello)
         {
-            problem ??= $"A link begins with a hello, not with {frame?.BodyCase}.";
+            problem ??= $"Expected a hello at the start of the link, but received {frame?.BodyCase}.";
             return await RefuseAsync(socket, remote, null, (LinkRefusal.BadHandshake, problem), deadline);
         }
         if (HandshakeRules.Check(hello, context) is { Refusal: not LinkRefusal.Accepted } refusal)
@@ -24,7 +27,7 @@ internal sealed class HandshakeListener(LinkContext context)
         (frame, _, problem) = await socket.ReceiveAsync(deadline);
         if (frame?.Proof is not { } proof)
         {
-            problem ??= $"A challenge is answered by a proof, not by {frame?.BodyCase}.";
+            problem ??= $"Expected a proof in response to the challenge, but received {frame?.BodyCase}.";
             return await RefuseAsync(socket, remote, hello.FromSilo, (LinkRefusal.BadHandshake, problem), deadline);
         }
         if (SecretProblem(proofs, proof, hello.FromSilo) is { } difference)
@@ -32,13 +35,13 @@ internal sealed class HandshakeListener(LinkContext context)
             LinkProofs accepted = proofs.With(context.Options.AcceptedSecret);
             if (!IsAccepted(accepted, proof))
                 return await RefuseAsync(socket, remote, hello.FromSilo, (LinkRefusal.WrongSecret, difference), deadline);
-            // The verdict and the link's messages are proved by what the caller knows.
+            // Authenticate the verdict and the link's messages with the secret that the caller knows.
             proofs = accepted;
         }
         return new HandshakeResult(socket.Socket, hello.FromSilo, hello.Process, hello.Purpose, proofs, IsDialer: false);
     }
 
-    /// <summary>Tells the dialer, who has proved itself, what became of it.</summary>
+    /// <summary>Sends the verdict to a caller that has authenticated.</summary>
     public async Task SendVerdictAsync(HandshakeResult handshake, (LinkRefusal Refusal, string Message) verdict, string remote,
         CancellationToken deadline)
     {
@@ -56,7 +59,7 @@ internal sealed class HandshakeListener(LinkContext context)
             && IsSameExactly(proofs, own.AcceptedSecret, own.ExactAcceptedSecret, given);
     }
 
-    // Silos of earlier versions prove no more than the text.
+    // Silos of earlier versions send a proof only for the text form of the secret.
     private static bool IsSameExactly(LinkProofs proofs, ReadOnlyMemory<byte> text, ReadOnlyMemory<byte> exact, LinkProof given) =>
         given.ExactProof.IsEmpty || LinkProofs.AreSame(proofs.With(exact.IsEmpty ? text : exact).OfDialer(), given.ExactProof);
 
@@ -66,14 +69,13 @@ internal sealed class HandshakeListener(LinkContext context)
         if (!LinkProofs.AreSame(proofs.OfDialer(), given.Proof))
         {
             return SecretDifference.Find(own.Secret, secret => LinkProofs.AreSame(proofs.With(secret).OfDialer(), given.Proof)) is { } found
-                ? $"Silo {caller} has the secret of silo {own.SiloId} with {found.Callers}, and {own.SiloId} has it with {found.Own}: "
-                    + "write it in the same way on all silos, best in a file (Coordinator:Cluster:SecretFile)."
-                : "The proof is not that of a silo with this cluster's secret.";
+                ? $"The cluster secrets differ only in formatting: server {caller} has the secret with {found.Callers}, but server {own.SiloId} has it with {found.Own}. Write it identically on all servers, preferably in a file (Coordinator:Cluster:SecretFile)."
+                : "The connecting server's proof does not match the cluster secret.";
         }
 
         return IsSameExactly(proofs, own.Secret, own.ExactSecret, given)
             ? null
-            : $"The secrets of silo {caller} and silo {own.SiloId} are no text in UTF-8, and are not the same.";
+            : $"The secrets of server {caller} and server {own.SiloId} differ in bytes that are not valid UTF-8.";
     }
 
     private LinkChallenge NewChallenge() => new()
@@ -95,7 +97,7 @@ internal sealed class HandshakeListener(LinkContext context)
         return null;
     }
 
-    // The name is a stranger's word: shown only if the configuration knows it.
+    // The name is unauthenticated, so log it only if it is a configured silo.
     private void Log(string remote, string? silo, (LinkRefusal Refusal, string Message) refusal)
     {
         string known = context.Options.Peers.Any(peer => peer.SiloId == silo) ? silo! : "(unknown)";

@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The other side of a successful handshake: it has proved that it knows the cluster's secret.</summary>
+/// <summary>
+/// The result of a successful handshake, in which the other side proved that it knows the cluster secret.
+/// </summary>
 internal sealed record HandshakeResult(
     WebSocket Socket, string Silo, ByteString Process, LinkPurpose Purpose, LinkProofs Proofs, bool IsDialer)
 {

@@ -3,12 +3,17 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>What each side checks of the other before any proof: whether the two silos belong to the same cluster.</summary>
+/// <summary>
+/// The checks that each side performs before any proof, to verify that both silos belong to the same cluster.
+/// </summary>
 internal static class HandshakeRules
 {
     private const int ClusterIdBytes = 16;
 
-    /// <summary>The silo whose id comes first opens the link; so there is never more than one on its way.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="silo"/> opens the link. The silo with the lower id does, so that only one link
+    /// is ever being opened.
+    /// </summary>
     public static bool OpensLink(string silo, string other) => string.CompareOrdinal(silo, other) < 0;
 
     public static (LinkRefusal Refusal, string Message) Check(LinkHello hello, LinkContext context)
@@ -17,17 +22,17 @@ internal static class HandshakeRules
         if (hello.ProtocolVersion != LinkLimits.ProtocolVersion)
             return WrongVersion(own.SiloId, hello.ProtocolVersion);
         if (!IsWellFormed(hello.Process, hello.Challenge, hello.ClusterId))
-            return (LinkRefusal.BadHandshake, "The hello lacks a process, a challenge or a cluster id of the right size.");
+            return (LinkRefusal.BadHandshake, "The hello has a missing or malformed process id, challenge or cluster id.");
         if (ClusterProblem(hello.ClusterName, hello.ClusterId, context) is { } problem)
             return (LinkRefusal.WrongCluster, problem);
         if (hello.ToSilo != own.SiloId)
-            return (LinkRefusal.WrongSilo, $"This is silo {own.SiloId}, and another one was meant.");
+            return (LinkRefusal.WrongSilo, $"This is server {own.SiloId}, but the caller expected a different server.");
         if (own.Peers.All(peer => peer.SiloId != hello.FromSilo))
-            return (LinkRefusal.UnknownSilo, $"The caller is not among the silos that {own.SiloId} is configured with.");
+            return (LinkRefusal.UnknownSilo, $"The caller is not in the server list of {own.SiloId}.");
         LinkPurpose expected = OpensLink(hello.FromSilo, own.SiloId) ? LinkPurpose.OpenLink : LinkPurpose.Knock;
         return hello.Purpose == expected
             ? (LinkRefusal.Accepted, "")
-            : (LinkRefusal.BadHandshake, $"From {hello.FromSilo} to {own.SiloId} the purpose is {expected}.");
+            : (LinkRefusal.BadHandshake, $"A connection from {hello.FromSilo} to {own.SiloId} must have the purpose {expected}.");
     }
 
     public static (LinkRefusal Refusal, string Message) Check(LinkChallenge challenge, string expectedSilo, LinkContext context)
@@ -35,31 +40,30 @@ internal static class HandshakeRules
         if (challenge.ProtocolVersion != LinkLimits.ProtocolVersion)
             return WrongVersion(context.Options.SiloId, challenge.ProtocolVersion);
         if (!IsWellFormed(challenge.Process, challenge.Challenge, challenge.ClusterId))
-            return (LinkRefusal.BadHandshake, "The challenge lacks a process, a challenge or a cluster id of the right size.");
+            return (LinkRefusal.BadHandshake, "The challenge message has a missing or malformed process id, challenge or cluster id.");
         if (ClusterProblem(challenge.ClusterName, challenge.ClusterId, context) is { } problem)
             return (LinkRefusal.WrongCluster, problem);
         return challenge.Silo == expectedSilo
             ? (LinkRefusal.Accepted, "")
-            : (LinkRefusal.WrongSilo, $"Silo {expectedSilo} was expected at this address, and another one answers.");
+            : (LinkRefusal.WrongSilo, $"Expected server {expectedSilo} at this address, but a different server responded.");
     }
 
     private static (LinkRefusal, string) WrongVersion(string silo, int version) =>
         (LinkRefusal.WrongVersion,
-            $"Silo {silo} speaks version {LinkLimits.ProtocolVersion} of the links' protocol, and the other one {version}.");
+            $"Server {silo} uses link protocol version {LinkLimits.ProtocolVersion}, but the other server uses version {version}.");
 
     private static bool IsWellFormed(ByteString process, ByteString challenge, ByteString clusterId) =>
         process.Length == LinkLimits.ProcessBytes && challenge.Length == LinkLimits.ChallengeBytes
         && clusterId.Length is 0 or ClusterIdBytes;
 
-    // Before its bootstrap a silo has no cluster id; it needs its links to be bootstrapped (rule 1).
+    // A silo has no cluster id before bootstrap, and bootstrap needs the links (rule 1).
     private static string? ClusterProblem(string name, ByteString id, LinkContext context)
     {
         if (name != context.Options.ClusterName)
-            return $"Silo {context.Options.SiloId} belongs to the cluster {context.Options.ClusterName}, the other one does not.";
+            return $"Server {context.Options.SiloId} belongs to cluster {context.Options.ClusterName}, but the other server does not.";
         ByteString own = context.ClusterId;
         return id.IsEmpty || own.IsEmpty || id == own
             ? null
-            : $"Both clusters are called {name}, and yet they are two: silo {context.Options.SiloId} has cluster id "
-                + $"{Convert.ToHexString(own.Span)}, the other one {Convert.ToHexString(id.Span)}.";
+            : $"Two different clusters are named {name}. Server {context.Options.SiloId} has cluster id {Convert.ToHexString(own.Span)}, but the other server has {Convert.ToHexString(id.Span)}.";
     }
 }

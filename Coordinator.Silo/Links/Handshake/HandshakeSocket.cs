@@ -5,7 +5,7 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Sends and receives the handshake: one small frame in each message, until both sides have proved themselves.
+/// Sends and receives handshake messages, each with one small frame, until both sides have authenticated.
 /// </summary>
 internal sealed class HandshakeSocket(WebSocket socket)
 {
@@ -13,6 +13,7 @@ internal sealed class HandshakeSocket(WebSocket socket)
 
     public WebSocket Socket => socket;
 
+    /// <summary>Sends a frame.</summary>
     /// <returns>The bytes of the message.</returns>
     public async Task<byte[]> SendAsync(LinkFrame frame, CancellationToken deadline)
     {
@@ -23,7 +24,8 @@ internal sealed class HandshakeSocket(WebSocket socket)
         return message;
     }
 
-    /// <returns>The next frame and the bytes of its message; or what is wrong.</returns>
+    /// <summary>Receives a frame.</summary>
+    /// <returns>The frame and the bytes of its message, or an error.</returns>
     public async Task<(LinkFrame? Frame, byte[] Message, string? Problem)> ReceiveAsync(CancellationToken deadline)
     {
         LinkRead read = await LinkSocket.ReceiveAsync(socket, _incoming, deadline);
@@ -37,6 +39,6 @@ internal sealed class HandshakeSocket(WebSocket socket)
             return (null, [], error.Message);
         return frames.Count == 1
             ? (frames[0], read.Bytes.ToArray(), null)
-            : (null, [], "A message of a handshake is one frame.");
+            : (null, [], "A handshake message must contain exactly one frame.");
     }
 }

@@ -7,11 +7,13 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// What one handshake's two sides prove to each other, and the keys that follow from it: HMAC-SHA256, with the cluster's
-/// secret, over the very bytes of both opening messages. Those hold a fresh challenge of each side, both silo ids, the
-/// cluster and the version, so a proof is good for this handshake alone; and each role has words of its own, so that
-/// none is good for the other one.
+/// Computes the proofs and link keys of one handshake, as HMAC-SHA256 with the cluster secret over the exact bytes of
+/// both opening messages.
 /// </summary>
+/// <remarks>
+/// Those messages contain a fresh challenge from each side, both silo ids, the cluster and the version, so a proof is
+/// valid only for this handshake. Each role has its own label, so one side's proof cannot be replayed as the other's.
+/// </remarks>
 internal sealed class LinkProofs
 {
     private readonly ReadOnlyMemory<byte> _secret;
@@ -32,12 +34,15 @@ internal sealed class LinkProofs
         _transcript = transcript;
     }
 
-    /// <summary>Of the same handshake with another secret.</summary>
+    /// <summary>Returns the proofs of the same handshake for another secret.</summary>
     public LinkProofs With(ReadOnlyMemory<byte> secret) => new(secret, _transcript);
 
     public byte[] OfDialer() => Compute("dialer", []);
 
-    /// <summary>The listener's proof; a refusal is proved too, since one of them ends the dialer's process.</summary>
+    /// <summary>
+    /// Returns the listener's proof. Rejections are authenticated too, because one kind of rejection terminates the
+    /// connecting process.
+    /// </summary>
     public byte[] OfVerdict(LinkVerdict verdict) =>
         Compute("listener", new LinkVerdict { Refusal = verdict.Refusal, Message = verdict.Message }.ToByteArray());
 
@@ -45,7 +50,9 @@ internal sealed class LinkProofs
 
     public LinkHmac SealToDialer() => new(Compute("key to dialer", []));
 
-    /// <summary>In constant time: how long a comparison takes must not tell how much of a guess is right.</summary>
+    /// <summary>
+    /// Compares in constant time, so that the duration does not reveal how much of a guess is correct.
+    /// </summary>
     public static bool AreSame(ReadOnlySpan<byte> expected, ByteString given) =>
         CryptographicOperations.FixedTimeEquals(expected, given.Span);
 

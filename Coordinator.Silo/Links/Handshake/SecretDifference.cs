@@ -3,44 +3,47 @@ using System.Text;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Two secrets that look the same to whoever set them: one has quotes or a line end that the other has not. Found by trying
-/// what the caller's proof would be with each of them, so that nothing of a secret is told to who does not know it.
+/// Diagnoses two secrets that differ only in formatting, such as quotes or a trailing line break. It tests the caller's
+/// proof against each variant, so nothing is revealed to a caller that does not know the secret.
 /// </summary>
 internal static class SecretDifference
 {
     private static readonly (string Before, string After, string Name)[] Surroundings =
     [
         ("", "", "nothing around it"),
-        ("", "\n", "a line end after it"),
-        ("", "\r", "a carriage return after it, as lines of Windows have"),
-        ("", "\r\n", "a line end of Windows after it"),
-        ("", " ", "a space after it"),
-        (" ", "", "a space before it"),
+        ("", "\n", "a trailing line break"),
+        ("", "\r", "a trailing carriage return (from a Windows line break)"),
+        ("", "\r\n", "a trailing Windows line break"),
+        ("", " ", "a trailing space"),
+        (" ", "", "a leading space"),
         ("\"", "\"", "double quotes around it"),
         ("'", "'", "single quotes around it"),
-        ("\"", "\"\n", "double quotes around it and a line end"),
-        ("'", "'\n", "single quotes around it and a line end"),
+        ("\"", "\"\n", "double quotes around it and a line break"),
+        ("'", "'\n", "single quotes around it and a line break"),
         ("\"", "\"\r", "double quotes around it and a carriage return"),
         ("'", "'\r", "single quotes around it and a carriage return"),
-        ("\u00EF\u00BB\u00BF", "", "a byte order mark before it"),
+        ("\u00EF\u00BB\u00BF", "", "a leading byte order mark"),
     ];
 
-    /// <returns>What each side has; null: the secrets are not the same otherwise either.</returns>
+    /// <summary>Finds the formatting difference.</summary>
+    /// <returns>
+    /// A description of each side's formatting, or null if the secrets differ in more than formatting.
+    /// </returns>
     public static (string Own, string Callers)? Find(ReadOnlyMemory<byte> own, Func<ReadOnlyMemory<byte>, bool> isCallers)
     {
-        // A character for each byte, and back.
+        // Latin-1 maps each byte to one character and back without loss.
         string text = Encoding.Latin1.GetString(own.Span);
         string core = text.Trim('\u00EF', '\u00BB', '\u00BF').Trim();
         if (core.Length > 1 && core[0] == core[^1] && core[0] is '"' or '\'')
             core = core[1..^1];
-        string ownName = Surroundings.FirstOrDefault(one => one.Before + core + one.After == text).Name ?? "something else around it";
+        string ownName = Surroundings.FirstOrDefault(one => one.Before + core + one.After == text).Name ?? "other characters around it";
         string lines = core.ReplaceLineEndings("\n");
         foreach ((string before, string after, string name) in Surroundings)
         {
             foreach (string inner in new[] { core, lines, lines.ReplaceLineEndings("\r\n") }.Distinct())
             {
                 if (isCallers(Encoding.Latin1.GetBytes(before + inner + after)))
-                    return (ownName, inner == core ? name : $"other line ends within it, and {name}");
+                    return (ownName, inner == core ? name : $"different line breaks inside it, and {name}");
             }
         }
         return null;

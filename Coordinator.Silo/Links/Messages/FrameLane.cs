@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// A queue of frames of one kind, sent in order. A large frame goes in pieces, and the next one waits for its last
-/// piece: a follower refuses appends that come in another order. Not thread-safe.
+/// A queue of frames of one kind, which are sent in order. A large frame is fragmented, and the next frame waits for
+/// its last fragment, because a follower rejects appends that arrive out of order. This type is not thread-safe.
 /// </summary>
 internal sealed class FrameLane
 {
@@ -18,7 +18,10 @@ internal sealed class FrameLane
     private byte[]? _underWay;
     private int _sent;
 
-    /// <param name="lane">Among <paramref name="lanes"/>: no two use the same ids for their pieces.</param>
+    /// <summary>Creates a lane.</summary>
+    /// <param name="lane">
+    /// This lane's index among <paramref name="lanes"/>, which keeps the fragment ids of the lanes distinct.
+    /// </param>
     public FrameLane(int lane, int lanes)
     {
         _lane = lane;
@@ -29,8 +32,8 @@ internal sealed class FrameLane
 
     public void Add(LinkFrame frame, int bytes) => _waiting.Enqueue((frame, bytes));
 
-    /// <summary>Fills <paramref name="room"/> with as much as fits, whole small frames and pieces of bulky ones.</summary>
-    /// <param name="finished">Told of each frame that has been written to its end, with its size.</param>
+    /// <summary>Fills <paramref name="room"/> with as many small frames and fragments of large frames as fit.</summary>
+    /// <param name="finished">Called with each completely written frame and its size.</param>
     public int Write(Span<byte> room, Action<LinkFrame, int> finished)
     {
         int written = 0;
@@ -51,7 +54,8 @@ internal sealed class FrameLane
         return written;
     }
 
-    /// <returns>Bytes written; 0 when it does not fit.</returns>
+    /// <summary>Writes one whole frame.</summary>
+    /// <returns>The number of bytes written, or 0 if the frame does not fit.</returns>
     public static int WriteFrame(LinkFrame frame, int bytes, Span<byte> room)
     {
         int whole = FrameLimits.HeaderBytes + bytes;
@@ -62,7 +66,10 @@ internal sealed class FrameLane
         return whole;
     }
 
-    /// <summary>How much of <paramref name="remaining"/> goes into a piece; 0: wait for a message with more room.</summary>
+    /// <summary>
+    /// Returns how many of the <paramref name="remaining"/> bytes go into the next fragment, or 0 to wait for a message
+    /// with more room.
+    /// </summary>
     public static int PieceBytes(long remaining, int room)
     {
         int fits = Math.Min(room, LinkLimits.BulkShareBytes) - LinkLimits.PieceOverheadBytes;

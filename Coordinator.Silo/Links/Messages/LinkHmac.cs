@@ -3,11 +3,11 @@ using System.Security.Cryptography;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>
-/// The HMAC at the end of each message, for one direction of a link. It proves that a silo that knows the secret has
-/// sent exactly these bytes, on this link, as its next message: whoever relays messages can't change, repeat, leave out
-/// or reflect one. Not thread-safe.
-/// </summary>
+/// <summary>The HMAC at the end of each message, for one direction of a link.</summary>
+/// <remarks>
+/// It proves that a silo that knows the secret sent exactly these bytes as the next message on this link. An
+/// intermediary cannot modify, replay, drop or reflect a message undetected. This type is not thread-safe.
+/// </remarks>
 internal sealed class LinkHmac(byte[] key) : IDisposable
 {
     public const int Bytes = 16;

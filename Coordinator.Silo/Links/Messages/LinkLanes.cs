@@ -3,11 +3,12 @@ using Coordinator.Replica;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>
-/// The queues of one link, and how they share its messages. Small frames go first and in order. Appends, large requests
-/// and snapshots have a lane each and take turns for half of each message, so neither a heartbeat nor a snapshot has to
-/// wait until another kind is all sent. Not thread-safe.
-/// </summary>
+/// <summary>The send queues of one link, which share its WebSocket messages.</summary>
+/// <remarks>
+/// Small frames have priority and are sent in order. Appends, large requests and snapshots each have a lane, and the
+/// lanes take turns using half of each message. Neither a heartbeat nor a snapshot therefore waits for another kind to
+/// finish. This type is not thread-safe.
+/// </remarks>
 internal sealed class LinkLanes
 {
     private const int Lanes = 3;
@@ -18,7 +19,7 @@ internal sealed class LinkLanes
     private readonly SnapshotLane _snapshots = new();
     private int _turn;
 
-    /// <summary>Told of each frame that has been written to its end, with its size.</summary>
+    /// <summary>Called with each completely written frame and its size.</summary>
     public required Action<LinkFrame, int> FrameWritten { get; init; }
 
     public required Action<Envelope> SnapshotWritten { get; init; }
@@ -37,11 +38,12 @@ internal sealed class LinkLanes
             _small.Enqueue((frame, bytes));
     }
 
-    /// <returns>Null, or the snapshot that is not going to be sent.</returns>
+    /// <summary>Queues a snapshot.</summary>
+    /// <returns>The snapshot that will not be sent as a result, or null if there is none.</returns>
     public Envelope? Add(Envelope snapshot) => _snapshots.Add(snapshot);
 
-    /// <summary>Fills one message with as much as fits of what waits.</summary>
-    /// <returns>Bytes written; 0 when nothing waits.</returns>
+    /// <summary>Fills one message with as much queued data as fits.</summary>
+    /// <returns>The number of bytes written, or 0 if nothing is queued.</returns>
     public int WriteMessage(Span<byte> message)
     {
         int written = WriteBulk(message[..LinkLimits.BulkShareBytes]);
@@ -57,7 +59,9 @@ internal sealed class LinkLanes
         return written + WriteBulk(message[written..]);
     }
 
-    /// <summary>Whose turn it is takes the room; what it leaves is the next one's.</summary>
+    /// <summary>
+    /// Offers the space to the lanes in round-robin order. Space that one lane leaves goes to the next.
+    /// </summary>
     private int WriteBulk(Span<byte> room)
     {
         int written = 0;

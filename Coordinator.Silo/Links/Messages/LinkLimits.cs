@@ -3,7 +3,9 @@ using Coordinator.Contracts.Framing;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The sizes on a link. Invariant: a bulky frame's piece and any small frame fit in one message together.</summary>
+/// <summary>
+/// The size limits of a link. A fragment of a large frame and any small frame always fit in one message together.
+/// </summary>
 internal static class LinkLimits
 {
     public const int ProtocolVersion = 1;
@@ -11,21 +13,23 @@ internal static class LinkLimits
     public const int ProcessBytes = 16;
     public const int ChallengeBytes = 32;
 
-    /// <summary>Whoever has not proved anything yet is not listened to for longer than this.</summary>
+    /// <summary>The maximum size of a message from a caller that has not authenticated yet.</summary>
     public const int HandshakeMessageBytesMax = 4096;
 
-    /// <summary>What a message has room for, its seal apart.</summary>
+    /// <summary>The space for frames in one message, excluding its HMAC.</summary>
     public const int MessageFramesBytesMax = Limits.MessageBytesMax - LinkHmac.Bytes;
 
-    /// <summary>One bulky lane's share of a message, headers included.</summary>
+    /// <summary>The share of a message that is reserved for the bulk lanes, including headers.</summary>
     public const int BulkShareBytes = MessageFramesBytesMax / 2;
 
-    /// <summary>A frame over this goes in pieces.</summary>
+    /// <summary>A larger frame is fragmented.</summary>
     public const int SmallFrameBytesMax = BulkShareBytes - FrameLimits.HeaderBytes;
 
-    /// <summary>Header, tags, id and lengths of a frame that carries a piece.</summary>
+    /// <summary>The bytes that a fragment needs for its header, tags, id and lengths.</summary>
     public const int PieceOverheadBytes = FrameLimits.HeaderBytes + 32;
 
-    /// <summary>Less room than this at a message's end is left empty: so small a piece costs more than it carries.</summary>
+    /// <summary>
+    /// A smaller space at the end of a message stays empty, because such a small fragment is not worth its overhead.
+    /// </summary>
     public const int PieceRoomMin = 4096;
 }

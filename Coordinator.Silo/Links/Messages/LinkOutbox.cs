@@ -8,8 +8,8 @@ using Coordinator.Replica;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// The messages that wait to be sent on one link. Any thread adds one and never waits; a single loop sends them, as
-/// many as fit in each WebSocket message. Invariant: no more bytes, messages and snapshots wait than the options allow.
+/// The send queue of one link. Any thread can add a message without blocking, and a single loop packs the messages into
+/// WebSocket messages. The queued bytes, messages and snapshots never exceed the limits in the options.
 /// </summary>
 internal sealed class LinkOutbox
 {
@@ -37,10 +37,11 @@ internal sealed class LinkOutbox
         _lanes = new LinkLanes { FrameWritten = FrameWritten, SnapshotWritten = SnapshotWritten };
     }
 
-    /// <summary>The number of the WebSocket message that is being sent; 0: none.</summary>
+    /// <summary>The sequence number of the WebSocket message that is being sent, or 0 if none is.</summary>
     public long MessageBeingSent => Interlocked.Read(ref _sending);
 
-    /// <returns>False: the queue is full, or the link is lost.</returns>
+    /// <summary>Queues a peer message.</summary>
+    /// <returns>False if the queue is full or the link is lost.</returns>
     public bool TrySend(Envelope envelope)
     {
         if (envelope.Message.Type == MessageType.Snap)
@@ -55,8 +56,8 @@ internal sealed class LinkOutbox
         return false;
     }
 
-    /// <summary>A forwarded request, or an answer to one.</summary>
-    /// <returns>False: the queue is full, the frame is too large, or the link is lost.</returns>
+    /// <summary>Queues a forwarded request or its response.</summary>
+    /// <returns>False if the queue is full, the frame is too large or the link is lost.</returns>
     public bool TryForward(LinkFrame frame)
     {
         int bytes = frame.CalculateSize();
@@ -74,7 +75,8 @@ internal sealed class LinkOutbox
 
     public void Send(LinkFrame own) => _waiting.Writer.TryWrite(new OutgoingItem.ControlFrame(own));
 
-    /// <param name="numbered">Told of the ping's number before it is sent.</param>
+    /// <summary>Queues a ping.</summary>
+    /// <param name="numbered">Called with the ping's number before the ping is sent.</param>
     public long Ping(Action<long>? numbered = null)
     {
         long number = Interlocked.Increment(ref _lastPing);
@@ -83,20 +85,20 @@ internal sealed class LinkOutbox
         return number;
     }
 
-    /// <summary>Whether a snapshot was sent and no later ping has been answered yet.</summary>
+    /// <summary>Whether a snapshot was sent and no later ping has been acknowledged yet.</summary>
     public bool AwaitsPong => !_unconfirmed.IsEmpty;
 
-    /// <summary>A ping was answered: all that was sent before it has arrived.</summary>
+    /// <summary>Records a pong, which confirms that everything sent before its ping has arrived.</summary>
     public void PongReceived(long number)
     {
         while (_unconfirmed.TryPeek(out (Envelope, long Ping) oldest) && oldest.Ping < number)
             _unconfirmed.TryDequeue(out _);
     }
 
-    /// <summary>No more will be sent; what waits still is.</summary>
+    /// <summary>Stops accepting messages. Messages that are already queued are still sent.</summary>
     public void Complete() => _waiting.Writer.TryComplete();
 
-    /// <summary>Ends when all was sent after <see cref="Complete"/>.</summary>
+    /// <summary>Runs the send loop until the queue is empty after <see cref="Complete"/>.</summary>
     /// <exception cref="System.Net.WebSockets.WebSocketException">The connection is lost.</exception>
     public async Task RunAsync(CancellationToken aborted)
     {
@@ -113,7 +115,9 @@ internal sealed class LinkOutbox
         }
     }
 
-    /// <summary>To be called once, after the loop has ended: the snapshots that did not arrive, as far as is known.</summary>
+    /// <summary>
+    /// Returns the snapshots whose delivery is not confirmed. Call this once, after the send loop has ended.
+    /// </summary>
     public List<Envelope> TakeUndelivered()
     {
         Complete();
@@ -183,7 +187,8 @@ internal sealed class LinkOutbox
         _context.Handlers.Unreachable(_silo);
     }
 
-    // Not reported where the new snapshot itself is dropped: one of the same term is on its way, and will be answered.
+    // Report only a replaced snapshot. If the new snapshot is dropped instead, one of the same term is in flight and
+    // will get a response.
     private void SnapshotGivenUp(Envelope snapshot, bool replaced)
     {
         Interlocked.Decrement(ref _snapshots);
@@ -204,7 +209,7 @@ internal sealed class LinkOutbox
         }
     }
 
-    // Its bytes may still be in a buffer somewhere: it counts as under way until a later ping is answered.
+    // The bytes may still be in a buffer, so the snapshot counts as in flight until a later ping is acknowledged.
     private void SnapshotWritten(Envelope snapshot)
     {
         Interlocked.Decrement(ref _snapshots);

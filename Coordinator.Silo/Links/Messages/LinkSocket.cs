@@ -3,22 +3,23 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>What became of reading a message: its frames, an end (no bytes), or why it is refused.</summary>
+/// <summary>The result of reading a message: its frames, no bytes if the connection closed, or an error.</summary>
 internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);
 
 /// <summary>
-/// Sealed messages on a WebSocket, one buffer in each direction. Invariant: what is handed on has been sent, exactly so,
-/// by the silo that has proved itself in this link's handshake.
+/// Sends and receives HMAC-authenticated messages on a WebSocket, with one buffer per direction. Every returned message
+/// was sent unmodified by the silo that authenticated in this link's handshake.
 /// </summary>
 internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac incoming) : IDisposable
 {
     private readonly byte[] _outgoing = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
     private readonly byte[] _incoming = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
 
-    /// <summary>Where the frames of the next message are written.</summary>
+    /// <summary>The buffer for the frames of the next message.</summary>
     public Span<byte> OutgoingFrames => _outgoing.AsSpan(0, LinkLimits.MessageFramesBytesMax);
 
-    /// <param name="count">Bytes in <see cref="OutgoingFrames"/>.</param>
+    /// <summary>Sends the next message.</summary>
+    /// <param name="count">The number of bytes in <see cref="OutgoingFrames"/>.</param>
     public ValueTask SendAsync(int count, CancellationToken aborted)
     {
         outgoing.Write(_outgoing.AsSpan(0, count), _outgoing.AsSpan(count, LinkHmac.Bytes));
@@ -26,7 +27,8 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
             WebSocketMessageFlags.EndOfMessage, aborted);
     }
 
-    /// <returns>The frames, good until the next call.</returns>
+    /// <summary>Receives and verifies a message.</summary>
+    /// <returns>The frames, which are valid until the next call.</returns>
     public async ValueTask<LinkRead> ReceiveAsync(CancellationToken aborted)
     {
         LinkRead read = await ReceiveAsync(socket, _incoming, aborted);
@@ -35,10 +37,10 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
         int frames = read.Bytes.Length - LinkHmac.Bytes;
         return frames > 0 && incoming.Matches(read.Bytes.Span[..frames], read.Bytes.Span[frames..])
             ? new LinkRead(read.Bytes[..frames], null)
-            : new LinkRead(default, "A message's seal does not fit: it was changed on its way, or is not the next one.");
+            : new LinkRead(default, "A message failed HMAC verification. It was modified in transit or is out of sequence.");
     }
 
-    /// <summary>Reads one message, of at most the buffer's size.</summary>
+    /// <summary>Reads one message, which must fit in the buffer.</summary>
     public static async ValueTask<LinkRead> ReceiveAsync(
         WebSocket socket, Memory<byte> buffer, CancellationToken aborted)
     {
@@ -49,12 +51,12 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
             if (received.MessageType == WebSocketMessageType.Close)
                 return default;
             if (received.MessageType != WebSocketMessageType.Binary)
-                return new LinkRead(default, "Messages are binary, not text.");
+                return new LinkRead(default, "Received a text message, but messages must be binary.");
             count += received.Count;
             if (received.EndOfMessage)
-                return count > 0 ? new LinkRead(buffer[..count], null) : new LinkRead(default, "A message holds no frame.");
+                return count > 0 ? new LinkRead(buffer[..count], null) : new LinkRead(default, "Received an empty message.");
             if (count == buffer.Length)
-                return new LinkRead(default, $"A message is over {buffer.Length} bytes.");
+                return new LinkRead(default, $"A message exceeds the limit of {buffer.Length} bytes.");
         }
     }
 

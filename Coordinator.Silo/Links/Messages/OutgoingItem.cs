@@ -4,7 +4,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>Something to be sent on a link, and how much it counts for the limit. A closed set.</summary>
+/// <summary>The closed set of items that a link sends, each with the size that counts toward the queue limit.</summary>
 internal abstract record OutgoingItem(long CountedBytes)
 {
     internal sealed record PeerMessage(Envelope Envelope, long CountedBytes) : OutgoingItem(CountedBytes);
@@ -13,12 +13,12 @@ internal abstract record OutgoingItem(long CountedBytes)
 
     internal sealed record ForwardedFrame(LinkFrame Frame, int Bytes) : OutgoingItem(Bytes);
 
-    /// <summary>The link's own control messages: never counted, never dropped.</summary>
+    /// <summary>A control frame of the link, which is never counted or dropped.</summary>
     internal sealed record ControlFrame(LinkFrame Frame) : OutgoingItem(0);
 
     public static PeerMessage Of(Envelope envelope) => new(envelope, EstimatedBytes(envelope.Message));
 
-    // Near the encoded size, without encoding it: this runs on the peer's own loop.
+    // Estimate the size without encoding the message, because this runs on the peer's loop.
     private static long EstimatedBytes(Message message)
     {
         long bytes = 128 + message.Context.Length;

@@ -3,17 +3,23 @@ using Coordinator.Contracts;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Splits a silo's facts into updates for one link: at first all groups, later those that have changed. Each is so
-/// small that updates keep their order. Invariant: whoever has all updates knows what the silo knows, and learns that
-/// all peers run with the last one at the earliest: a peer that is named later would be taken for lost.
+/// Splits a silo's facts into updates for one link: all groups at first, then only the changed groups.
 /// </summary>
+/// <remarks>
+/// Each update is small enough to be sent in order, and a receiver of all updates has the silo's complete facts.
+/// <c>AllRun</c> becomes true only in the last update, because a peer that is listed after that flag would be
+/// considered lost.
+/// </remarks>
 internal sealed class SiloFactsUpdates
 {
     private const int PieceBytesMax = LinkLimits.SmallFrameBytesMax / 2;
 
     private SiloFacts? _told;
 
-    /// <param name="facts">Not changed by anyone any more; a fact that is as before is the same object.</param>
+    /// <summary>Returns the updates since the previous call.</summary>
+    /// <param name="facts">
+    /// The current facts, which must not be modified afterward. An unchanged fact is the same object as before.
+    /// </param>
     public IReadOnlyList<SiloFacts> Next(SiloFacts facts)
     {
         SiloFacts? before = _told;

@@ -6,8 +6,8 @@ using Coordinator.Replica;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Puts a snapshot together from its chunks. Invariant: it holds one at most, no larger than the limit, and hands it on
-/// only when it is whole.
+/// Reassembles a snapshot from its chunks. It holds at most one snapshot, enforces the size limit, and returns the
+/// snapshot only when it is complete.
 /// </summary>
 internal sealed class SnapshotAssembler(int bytesMax)
 {
@@ -16,25 +16,26 @@ internal sealed class SnapshotAssembler(int bytesMax)
     private long _id;
     private int _received;
 
-    /// <param name="problem">Null, or what is wrong: the link can't be used any further.</param>
-    /// <returns>The snapshot, if that was all of it.</returns>
+    /// <summary>Starts a snapshot.</summary>
+    /// <param name="problem">Null on success, otherwise a protocol error that makes the link unusable.</param>
+    /// <returns>The snapshot, if it has no data and is therefore complete.</returns>
     public Envelope? Begin(SnapshotBegin begin, out string? problem)
     {
         _envelope = null;
         _data = [];
         if (begin.Bytes < 0 || begin.Bytes > bytesMax)
         {
-            problem = $"A snapshot of {begin.Bytes} bytes is announced; the limit is {bytesMax}.";
+            problem = $"The announced snapshot has {begin.Bytes} bytes, but the limit is {bytesMax}.";
             return null;
         }
         if (begin.Envelope is null || EnvelopeCodec.FromWire(begin.Envelope, out problem) is not { } envelope)
         {
-            problem = "A snapshot is announced without an envelope that holds.";
+            problem = "A snapshot was announced without a valid envelope.";
             return null;
         }
         if (envelope.Message.Snapshot is not { Data.IsEmpty: true })
         {
-            problem = "A snapshot's announcement has no data of its own.";
+            problem = "A snapshot announcement must contain a snapshot without data.";
             return null;
         }
         _envelope = envelope;
@@ -44,15 +45,16 @@ internal sealed class SnapshotAssembler(int bytesMax)
         return CompleteIfWhole();
     }
 
-    /// <param name="problem">Null, or what is wrong: the link can't be used any further.</param>
+    /// <summary>Adds a chunk.</summary>
+    /// <param name="problem">Null on success, otherwise a protocol error that makes the link unusable.</param>
     /// <returns>The snapshot, if this was its last chunk.</returns>
     public Envelope? Add(SnapshotChunk chunk, out string? problem)
     {
         problem = null;
         if (_envelope is null || chunk.Id != _id)
-            problem = $"A chunk belongs to snapshot {chunk.Id}, which is not under way.";
+            problem = $"Received a chunk of snapshot {chunk.Id}, which is not in progress.";
         else if (chunk.Data.IsEmpty || chunk.Data.Length > _data.Length - _received)
-            problem = $"A chunk of {chunk.Data.Length} bytes does not fit the {_data.Length - _received} that are missing.";
+            problem = $"Received an invalid snapshot chunk of {chunk.Data.Length} bytes while {_data.Length - _received} bytes remain.";
         if (problem is not null)
             return null;
         chunk.Data.Span.CopyTo(_data.AsSpan(_received));

@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Snapshots that wait to be sent, one after another: an announcement with all but the data, and the data in chunks. The
-/// data is the replica's own memory, never copied as a whole. Not thread-safe.
+/// A queue of snapshots, which are sent one at a time as an announcement followed by data chunks. The data is the
+/// replica's own memory and is never copied as a whole. This type is not thread-safe.
 /// </summary>
 internal sealed class SnapshotLane
 {
@@ -21,10 +21,10 @@ internal sealed class SnapshotLane
     public IReadOnlyList<Envelope> Waiting => _waiting;
 
     /// <summary>
-    /// Adds a snapshot, unless one of the same term is on its way to the same peer already: it will do. One of an earlier
-    /// term would be refused there, so it is given up.
+    /// Queues a snapshot, unless one of the same term is already queued for the same peer. A queued snapshot of an
+    /// earlier term is replaced, because the peer would reject it.
     /// </summary>
-    /// <returns>What is not going to be sent: null, or the added one or the one that it replaces.</returns>
+    /// <returns>The snapshot that will not be sent (the new or the replaced one), or null.</returns>
     public Envelope? Add(Envelope snapshot)
     {
         int same = _waiting.FindIndex(other => other.Group == snapshot.Group && other.To == snapshot.To);
@@ -42,8 +42,8 @@ internal sealed class SnapshotLane
         return earlier;
     }
 
-    /// <summary>Fills <paramref name="room"/> with as much as fits.</summary>
-    /// <param name="finished">Told of each snapshot that has been written to its end.</param>
+    /// <summary>Fills <paramref name="room"/> with as much data as fits.</summary>
+    /// <param name="finished">Called with each completely written snapshot.</param>
     public int Write(Span<byte> room, Action<Envelope> finished)
     {
         int written = 0;

@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
-/// <summary>What is done to one silo of a cluster or to its database, or to all of them.</summary>
+/// <summary>A fault that is injected into one server, one database or the whole cluster.</summary>
 internal enum ChaosFault
 {
     SiloKilled,
@@ -11,17 +11,17 @@ internal enum ChaosFault
     SiloPaused,
     DatabasePaused,
 
-    /// <summary>All silos and databases at once, as by a power failure.</summary>
+    /// <summary>Kills all servers and databases at once, like a power failure.</summary>
     EverythingKilled,
 
-    /// <summary>One silo after the other, in good order.</summary>
+    /// <summary>Gracefully restarts the servers one at a time.</summary>
     AllRestarted,
 }
 
-/// <summary>Which faults a run has: of each kind its share, in an order from a seed.</summary>
+/// <summary>Selects the faults of a run. Each kind gets a fixed share, and a seed determines the order.</summary>
 internal static class ChaosFaults
 {
-    /// <summary>Of 540 faults.</summary>
+    /// <summary>The share of each kind of fault, out of a total of 540.</summary>
     private static readonly (ChaosFault Fault, int Share)[] Shares =
     [
         (ChaosFault.SiloKilled, 300),
@@ -35,13 +35,15 @@ internal static class ChaosFaults
         (ChaosFault.AllRestarted, 10),
     ];
 
-    /// <summary>What only a network between the silos can do.</summary>
+    /// <summary>The faults that require a controllable network between the servers.</summary>
     private static readonly ChaosFault[] OfLinks = [ChaosFault.CutOff, ChaosFault.SendsNothing, ChaosFault.HearsNothing];
 
-    /// <summary>Those that the cluster host has alone in an everyday run: it starts its silos again in half the time.</summary>
+    /// <summary>
+    /// The faults that the default run injects only into the cluster host, whose servers restart in half the time.
+    /// </summary>
     private static readonly ChaosFault[] OfClusterHost = [.. OfLinks, ChaosFault.EverythingKilled];
 
-    /// <summary>Those of an everyday run: each kind once, in one of the hosts.</summary>
+    /// <summary>Returns the faults of the default run, in which each kind occurs once in one of the hosts.</summary>
     public static ChaosFault[] Everyday(bool hasLinks, Random random)
     {
         ChaosFault[] faults = hasLinks ? [.. OfClusterHost] : [.. Shares.Select(kind => kind.Fault).Except(OfClusterHost)];
@@ -49,8 +51,13 @@ internal static class ChaosFaults
         return faults;
     }
 
-    /// <param name="count">At least one of each kind, whatever its share.</param>
-    /// <param name="hasLinks">Whether the silos' links go through a network that can be cut.</param>
+    /// <summary>Draws a shuffled list of faults.</summary>
+    /// <param name="count">
+    /// The approximate number of faults. Each kind occurs at least once, regardless of its share.
+    /// </param>
+    /// <param name="hasLinks">
+    /// Whether the links between the servers go through a network that can be partitioned.
+    /// </param>
     public static ChaosFault[] Draw(int count, bool hasLinks, Random random)
     {
         int shares = Shares.Sum(kind => kind.Share);

@@ -5,12 +5,15 @@ using Coordinator.Tests.Linearizability;
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
 /// <summary>
-/// What clients do while a cluster is being hurt, and what they were told: writers whose last acknowledged value is known,
-/// settings and locks whose histories are recorded, counters behind a fence, and a watcher.
+/// The client workload that runs while faults are injected, and the results that the clients received. It consists of
+/// writers whose last acknowledged value is known, configuration and lock operations with recorded histories, fenced
+/// counters and a watcher.
 /// </summary>
-/// <param name="space">All names are in it: a cluster takes another load in another one.</param>
-/// <param name="pauseMaxMs">Of each worker between two operations: what the load leaves of the machine is for the silos' starts.</param>
-/// <param name="holdersLeave">Now and then a client ends while it holds a lock.</param>
+/// <param name="space">The namespace of all names. Another load on the same cluster uses another namespace.</param>
+/// <param name="pauseMaxMs">
+/// The maximum delay between two operations of a worker. It leaves CPU time for restarting servers.
+/// </param>
+/// <param name="holdersLeave">Whether a client occasionally shuts down while it holds a lock.</param>
 internal sealed class ChaosLoad(
     Func<CoordinatorClient> connect, int seed, string space = "chaos", int pauseMaxMs = 10, bool holdersLeave = false) : IAsyncDisposable
 {
@@ -42,7 +45,10 @@ internal sealed class ChaosLoad(
 
     public WriteGaps Gaps { get; } = new();
 
-    /// <summary>Writes and settings that ended in an error: what the client could not repeat, or not in time.</summary>
+    /// <summary>
+    /// The number of writes and configuration operations that failed because the client could not retry them, or could
+    /// not retry them in time.
+    /// </summary>
     public long Failed => Ledger.Uncertain + _settings.History().Count(one => one
         is HistoryEvent<ConfigInput, ConfigOutput>.GaveUp or HistoryEvent<ConfigInput, ConfigOutput>.HadNoEffect);
 
@@ -60,17 +66,19 @@ internal sealed class ChaosLoad(
         _watcher = Task.Run(() => WatchAsync(before.Revision + 1));
     }
 
-    /// <summary>From now on other settings are changed: a history with an uncertain end is not carried on for ever.</summary>
+    /// <summary>
+    /// Switches to a new set of keys, so that an operation with an unknown outcome does not stay in a history forever.
+    /// </summary>
     public void NextRound() => Interlocked.Increment(ref _round);
 
-    /// <summary>Ends when the cluster has taken some more writes.</summary>
+    /// <summary>Waits until the cluster has acknowledged some more writes.</summary>
     public async Task ProgressAsync()
     {
         await ThrowIfBrokenAsync();
         await Gaps.ProgressAsync(20, HangAfter);
     }
 
-    /// <summary>Ends when each worker has ended one more operation.</summary>
+    /// <summary>Waits until every worker has completed one more operation.</summary>
     public async Task ServesEveryoneAsync()
     {
         long[] before = [.. _operations.Select((_, worker) => Interlocked.Read(ref _operations[worker]))];
@@ -83,8 +91,8 @@ internal sealed class ChaosLoad(
         }
     }
 
-    /// <summary>Stops all, and checks what they were told against what is stored.</summary>
-    /// <returns>A summary to be printed.</returns>
+    /// <summary>Stops all workers and checks their results against the stored data.</summary>
+    /// <returns>A summary for the test output.</returns>
     public async Task<string> EndAsync()
     {
         await _stopping.CancelAsync();
@@ -98,10 +106,7 @@ internal sealed class ChaosLoad(
         Assert.Empty(_watchProblems);
         Assert.Empty(_resources.SelectMany(resource => resource.Violations));
         Assert.True(_watched > 0 && _resources.All(resource => resource.Updates > 0));
-        return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; "
-            + $"{_resources.Sum(resource => resource.Updates)} fenced updates, 0 lost, "
-            + $"{_resources.Sum(resource => resource.Refused)} refused by the fence; "
-            + $"{_watched} changes watched in order. Settings: {settings}. Locks: {locks}.";
+        return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; {_resources.Sum(resource => resource.Updates)} fenced updates, 0 lost, {_resources.Sum(resource => resource.Refused)} rejected by the fence; {_watched} changes watched in order. Settings: {settings}. Locks: {locks}.";
     }
 
     public async ValueTask DisposeAsync()
@@ -175,7 +180,10 @@ internal sealed class ChaosLoad(
         _holders[holder] = connect();
     }
 
-    /// <summary>Each version of each writer's key, once and in order, from the first one on.</summary>
+    /// <summary>
+    /// Checks that the watch delivers every version of each writer's key exactly once and in order, starting with the
+    /// first.
+    /// </summary>
     private async Task WatchAsync(long from)
     {
         Dictionary<string, long> versions = [];
@@ -189,7 +197,7 @@ internal sealed class ChaosLoad(
                 {
                     long due = versions.GetValueOrDefault(change.Key) + 1;
                     if (change.Entry?.Version != due)
-                        _watchProblems.Add($"{change.Key}: version {change.Entry?.Version} was told when {due} was due");
+                        _watchProblems.Add($"{change.Key}: received version {change.Entry?.Version}, expected version {due}");
                     versions[change.Key] = due;
                     _watched++;
                 }
@@ -197,7 +205,7 @@ internal sealed class ChaosLoad(
         }
         catch (OperationCanceledException) when (_watching.IsCancellationRequested)
         {
-            // The end.
+            // The load was stopped.
         }
     }
 }

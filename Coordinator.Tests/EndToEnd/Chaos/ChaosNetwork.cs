@@ -2,7 +2,10 @@ using Coordinator.Tests.Links;
 
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
-/// <summary>The links of a running cluster, each through a relay: a silo can be cut off from the others, one way or both.</summary>
+/// <summary>
+/// Routes each link of a running cluster through a relay, so that a server can be partitioned in one or both
+/// directions.
+/// </summary>
 internal sealed class ChaosNetwork : IAsyncDisposable
 {
     private readonly Dictionary<(int Dialer, int Listener), LinkRelay> _relays = [];
@@ -24,7 +27,8 @@ internal sealed class ChaosNetwork : IAsyncDisposable
             relay.Target = cluster.LinkListener(listener);
     }
 
-    /// <param name="silo">Nothing that it sends arrives, or nothing arrives at it, or both.</param>
+    /// <summary>Drops the outbound traffic of a server, its inbound traffic or both.</summary>
+    /// <param name="silo">The server to partition.</param>
     public void CutOff(int silo, bool outbound, bool inbound)
     {
         foreach (((int dialer, int listener), LinkRelay relay) in _relays)

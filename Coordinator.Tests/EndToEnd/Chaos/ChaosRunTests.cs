@@ -6,10 +6,10 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
 /// <summary>
-/// Three silos, with a PostgreSQL for each peer, that are killed, cut off and paused, and their databases too, under a
-/// mixed load: nothing acknowledged is lost, what clients saw is linearizable, and no update behind a fence is lost.
-/// COORDINATOR_CHAOS sets how many faults (scripts/chaos does), COORDINATOR_CHAOS_SEED which, COORDINATOR_CHAOS_HOST in which
-/// host alone.
+/// Kills, partitions and pauses three servers and their databases (one PostgreSQL per peer) under a mixed load. No
+/// acknowledged write or fenced update may be lost, and client histories must be linearizable. COORDINATOR_CHAOS sets
+/// the number of faults (scripts/chaos sets it), COORDINATOR_CHAOS_SEED sets the seed, and COORDINATOR_CHAOS_HOST
+/// limits the run to one host.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -25,7 +25,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
     [Theory]
     [InlineData("orleans")]
     [InlineData("cluster")]
-    public async Task A_cluster_that_is_killed_cut_off_and_paused_loses_nothing(string host)
+    public async Task A_cluster_that_is_killed_partitioned_and_paused_loses_no_data(string host)
     {
         if (Environment.GetEnvironmentVariable("COORDINATOR_CHAOS_HOST") is { Length: > 0 } only && only != host)
             return;
@@ -82,14 +82,17 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
             _gapsMs[hurt] = gaps = [];
         gaps.Add(load.Gaps.Longest.TotalMilliseconds);
         _done[fault] = _done.GetValueOrDefault(fault) + 1;
-        // Now and then the next fault meets a cluster that has not recovered from this one.
+        // Occasionally, inject the next fault before the cluster has recovered from this one.
         if (random.Next(4) != 0)
             await AwaitAllAsync(cluster);
         foreach (int other in RunningCluster.All)
             await RestartIfOutAsync(cluster, other);
     }
 
-    /// <summary>A silo that the others have declared dead answers for a moment more, and then it ends.</summary>
+    /// <summary>
+    /// Waits until all servers are ready. A server that was declared dead responds for a moment longer and then exits,
+    /// so it may need a restart.
+    /// </summary>
     private async Task AwaitAllAsync(RunningCluster cluster)
     {
         while (true)
@@ -103,7 +106,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
             {
                 await RunningCluster.UntilAsync(
                     () => Task.FromResult(RunningCluster.All.Any(silo => cluster.Silo(silo).HasExited)),
-                    $"the silo that does not answer has ended ({e.Message})");
+                    $"the unresponsive server has exited ({e.Message})");
                 foreach (int silo in RunningCluster.All)
                     await RestartIfOutAsync(cluster, silo);
             }
@@ -111,8 +114,8 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// A silo of Orleans that stood still for so long that the others have declared it dead ends by itself, and whatever
-    /// watches over it starts it again. Nothing else ends one.
+    /// Restarts a server that has exited, as a supervisor would. The only valid reason for an exit is that an Orleans
+    /// silo was paused long enough to be declared dead.
     /// </summary>
     private async Task RestartIfOutAsync(RunningCluster cluster, int silo)
     {
@@ -120,13 +123,16 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
             return;
         string output = cluster.Silo(silo).Output;
         Assert.True(
-            cluster.IsOrleans && cluster.Silo(silo).ExitCode == (int)ExitCode.DeclaredDead, $"Silo {silo} has ended by itself:\n{output}");
+            cluster.IsOrleans && cluster.Silo(silo).ExitCode == (int)ExitCode.DeclaredDead, $"Server {silo} exited unexpectedly:\n{output}");
         _declaredDead++;
         await cluster.Silo(silo).DisposeAsync();
         cluster.Start(silo);
     }
 
-    /// <summary>As any silo knows it; -1: none that answers knows of one, after a fault that is still felt.</summary>
+    /// <summary>
+    /// Returns the leader according to the first server that knows it, or -1 if no server knows a leader because the
+    /// cluster is still recovering.
+    /// </summary>
     private static async Task<int> LeaderAsync(RunningCluster cluster)
     {
         foreach (int asked in RunningCluster.All)
@@ -138,7 +144,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
             }
             catch (HttpRequestException)
             {
-                // It is just starting.
+                // The server is still starting.
             }
         }
         return -1;
@@ -174,7 +180,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
                 }
                 catch (InvalidOperationException) when (cluster.Silo(silo).HasExited)
                 {
-                    // It had been declared dead after the fault before, and has just ended.
+                    // The server was declared dead after the previous fault and has just exited.
                     await RestartIfOutAsync(cluster, silo);
                 }
                 break;
@@ -211,7 +217,9 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
         await AwaitAllAsync(cluster);
     }
 
-    /// <summary>From a cluster that is whole, nobody may notice anything but a short wait.</summary>
+    /// <summary>
+    /// Performs a rolling restart of a healthy cluster. Clients must notice nothing but a short delay.
+    /// </summary>
     private async Task RestartAllAsync(RunningCluster cluster, ChaosLoad load)
     {
         await AwaitAllAsync(cluster);
@@ -225,14 +233,16 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
         Assert.Equal(before, load.Ledger.UncertainWrites);
     }
 
-    /// <summary>It may be starting anew after the fault before.</summary>
+    /// <summary>
+    /// Waits for the postmaster of a database, which may still be restarting after the previous fault.
+    /// </summary>
     private static async Task<Postmaster> PostmasterAsync(RunningCluster cluster, int database)
     {
         for (long startedAt = Stopwatch.GetTimestamp(); ; await Task.Delay(20))
         {
             if (cluster.FindPostmaster(database) is { } found)
                 return found;
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"Database {database} has no PostgreSQL any more.");
+            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"The PostgreSQL server of database {database} did not restart.");
         }
     }
 
@@ -242,11 +252,14 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
         string gaps = string.Join("; ", _gapsMs.OrderBy(hurt => hurt.Key).Select(hurt => $"{hurt.Key}: {Spread(hurt.Value)}"));
         Say(
             $"chaos, {host}: {faults} faults in {Stopwatch.GetElapsedTime(startedAt).TotalSeconds:F0} s (seed {seed}): {kinds}. "
-            + (_declaredDead > 0 ? $"{_declaredDead} silos were declared dead and started again. " : "")
+            + (_declaredDead > 0 ? $"{_declaredDead} servers were declared dead and restarted. " : "")
             + $"Longest time without an acknowledged write, by who was hurt: {gaps}");
     }
 
-    /// <summary>A run of an hour says in between how far it is, where COORDINATOR_CHAOS_LOG names a file.</summary>
+    /// <summary>
+    /// Writes a line to the test output, and to the file that COORDINATOR_CHAOS_LOG names, so that the progress of a
+    /// long run is visible.
+    /// </summary>
     private void Say(string line)
     {
         output.WriteLine(line);

@@ -2,10 +2,14 @@ using System.Globalization;
 
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
-/// <summary>A process and those that it has started itself, as a postmaster has its backends.</summary>
+/// <summary>Pauses and resumes a process and its direct children, such as a postmaster and its backends.</summary>
 internal static class ProcessTree
 {
-    /// <returns>All that were stopped: some may be orphans when they are to go on.</returns>
+    /// <summary>Pauses a process and its children.</summary>
+    /// <returns>
+    /// The ids of all paused processes. The caller must keep them, because some may be orphans by the time they are
+    /// resumed.
+    /// </returns>
     public static int[] Stop(int pid)
     {
         int[] all = [.. ChildrenOf(pid), pid];
@@ -17,7 +21,7 @@ internal static class ProcessTree
 
     private static void Send(int[] pids, UnixSignal signal)
     {
-        // Some may have ended since they were listed.
+        // Some processes may have exited since they were listed.
         foreach (int pid in pids.Where(pid => Directory.Exists($"/proc/{pid}")))
             UnixSignals.Send(pid, signal);
     }
@@ -33,7 +37,7 @@ internal static class ProcessTree
         return children;
     }
 
-    // After the name, which is in brackets and may have any character in it: the state, then the parent.
+    // The state and the parent id follow the process name, which is in parentheses and can contain any character.
     private static int? ParentOf(string folder)
     {
         try

@@ -6,11 +6,11 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>The one watch of an instance's jobs.</summary>
+/// <summary>Tests the single watch through which an instance follows its jobs.</summary>
 public sealed class GroupFollowerTests : JobTest
 {
     [Fact]
-    public async Task What_the_watch_tells_of_a_job_before_its_put_is_answered_counts()
+    public async Task A_job_update_that_arrives_before_the_put_response_is_applied()
     {
         CoordinatorClient client = Cluster.CreateClient();
         GroupFollower follower = new(client.Jobs, 0, TimeProvider.System, NullLogger.Instance, new JobNews(NullLogger.Instance));
@@ -32,7 +32,7 @@ public sealed class GroupFollowerTests : JobTest
     }
 
     [Fact]
-    public void A_page_may_tell_only_of_jobs_that_the_session_has_lost()
+    public void A_page_can_contain_only_jobs_that_the_session_has_lost()
     {
         StreamItem item = Assert.Single(new JobStream(1).Take(new WatchPage { JobsIndex = 5, JobsLost = { "x" } }));
         Assert.Equal(["x"], ((StreamItem.Jobs)item).Lost);

@@ -4,13 +4,13 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Jobs whose instances, or whose cluster, are not always there.</summary>
+/// <summary>Tests jobs whose instances or cluster are sometimes unavailable.</summary>
 public sealed class JobFaultTests : JobTest
 {
     [Theory]
     [InlineData(LostRun.StartAgain)]
     [InlineData(LostRun.GiveUp)]
-    public async Task When_a_holder_stands_still_for_ten_minutes_its_run_is_started_again_or_given_up_and_its_writes_are_late(LostRun onLostRun)
+    public async Task A_run_whose_holder_is_paused_follows_the_lost_run_policy_and_its_late_writes_are_fenced(LostRun onLostRun)
     {
         TestFence store = new();
         Work.Do = Work.UntilToldAsync;
@@ -38,7 +38,7 @@ public sealed class JobFaultTests : JobTest
     [Theory]
     [InlineData(StoppedInstance.HandOver)]
     [InlineData(StoppedInstance.Finish)]
-    public async Task An_instance_that_is_stopped_ends_its_run_or_hands_it_over(StoppedInstance onStop)
+    public async Task A_stopping_instance_finishes_its_run_or_hands_it_over(StoppedInstance onStop)
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Work.Do = (_, stopping) => done.Task.WaitAsync(stopping);
@@ -57,7 +57,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task An_end_of_which_the_cluster_has_not_heard_in_time_is_told_as_a_loss()
+    public async Task A_completion_that_does_not_reach_the_cluster_in_time_is_recorded_as_a_loss()
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Work.Do = (_, _) => done.Task;
@@ -75,7 +75,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_that_outlasts_the_hosts_time_to_stop_keeps_its_lock_until_the_session_has_expired()
+    public async Task A_run_that_outlasts_the_host_shutdown_timeout_keeps_its_lock_until_the_session_expires()
     {
         TaskCompletionSource deaf = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Work.Do = (_, _) => deaf.Task;
@@ -94,7 +94,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_is_told_to_stop_while_there_is_time_for_it_and_for_the_hosts_other_services()
+    public async Task A_run_is_canceled_early_enough_to_leave_shutdown_time_for_itself_and_other_services()
     {
         Work.Do = Work.UntilToldAsync;
         JobInstance one = await StartAsync("one");
@@ -109,7 +109,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_that_ends_each_of_its_instances_is_given_up()
+    public async Task A_run_that_is_lost_on_every_attempt_is_abandoned_after_the_restart_limit()
     {
         Work.Do = Work.UntilToldAsync;
         JobInstance[] instances = [await StartAsync("one", Again), await StartAsync("two", Again)];
@@ -132,7 +132,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_container_that_is_started_anew_under_its_old_name_tells_of_the_run_that_was_lost_with_it()
+    public async Task A_container_restarted_under_the_same_name_logs_the_run_that_it_lost()
     {
         Work.Do = Work.UntilToldAsync;
         JobInstance one = await StartAsync("one");
@@ -147,7 +147,7 @@ public sealed class JobFaultTests : JobTest
     [InlineData(MissedRuns.RunOnce, new[] { 1, 4, 6 })]
     [InlineData(MissedRuns.RunAll, new[] { 1, 2, 3, 4, 6 })]
     [InlineData(MissedRuns.Skip, new[] { 1, 6 })]
-    public async Task What_was_due_while_the_cluster_was_away_is_made_up_for_as_the_job_says(MissedRuns onMissedRuns, int[] minutes)
+    public async Task Runs_missed_during_an_outage_follow_the_missed_run_policy(MissedRuns onMissedRuns, int[] minutes)
     {
         foreach (string name in new[] { "one", "two" })
             await StartAsync(name, job => (job.Schedule, job.OnMissedRuns) = ("1,2,3,4,6 * * * *", onMissedRuns));
@@ -161,9 +161,11 @@ public sealed class JobFaultTests : JobTest
         Assert.Equal(minutes.Select(minute => Midnight + minute * Minute), Work.Due);
     }
 
-    /// <summary>The log's own clock stood still: only the leader's tells for how long.</summary>
+    /// <summary>
+    /// Log time stops during the outage, so only the leader's wall clock shows how long the outage lasted.
+    /// </summary>
     [Fact]
-    public async Task What_was_due_before_the_first_run_is_made_up_for_too_by_instances_that_were_away_with_the_cluster()
+    public async Task Runs_missed_before_the_first_run_are_caught_up_after_an_outage_of_cluster_and_instances()
     {
         JobInstance first = await StartAsync("first", job => job.OnMissedRuns = MissedRuns.RunAll);
         await Cluster.SkipAsync(Minute);
@@ -178,7 +180,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_that_ends_while_the_cluster_is_away_for_long_has_succeeded_and_is_not_started_again()
+    public async Task A_run_that_finishes_during_a_long_outage_counts_as_succeeded_and_is_not_restarted()
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Work.Do = (_, _) => done.Task;
@@ -187,7 +189,7 @@ public sealed class JobFaultTests : JobTest
         await Cluster.SkipAsync(Hour);
         Cluster.CrashAll();
         done.SetResult();
-        // Longer than a session lives, and than the end of a run is waited for.
+        // The outage is longer than the session TTL and than the timeout for reporting the end of a run.
         await Cluster.AdvanceAsync(Minute);
         Cluster.Restart();
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
@@ -197,7 +199,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task While_a_deployment_changes_the_schedule_the_old_instances_leave_it_alone_and_take_it_up_again_when_they_are_alone()
+    public async Task Old_instances_yield_to_a_newly_deployed_schedule_and_restore_theirs_after_a_rollback()
     {
         JobInstance old = await StartAsync("old");
         await Cluster.SkipAsync(Hour);
@@ -207,7 +209,7 @@ public sealed class JobFaultTests : JobTest
         Assert.Equal(["old", "next", "next"], Work.Instances);
         Assert.Single(old.Log.Lines, line => line.Id == 4270);
 
-        // The deployment is taken back.
+        // Roll back the deployment.
         await next.DisposeAsync();
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         await Cluster.SkipAsync(Hour);
@@ -216,7 +218,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task An_answer_that_is_lost_costs_no_run()
+    public async Task A_lost_response_does_not_lose_a_run()
     {
         await StartAsync("one");
         await Cluster.SkipAsync(Hour - Minute);
@@ -228,7 +230,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task Instances_that_lose_their_sessions_follow_their_jobs_anew()
+    public async Task An_instance_that_loses_its_session_registers_for_its_jobs_again()
     {
         JobInstance one = await StartAsync("one");
         Cluster.CutOff(one.Client);

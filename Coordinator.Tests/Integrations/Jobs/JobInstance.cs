@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>An instance of an application with jobs, on a machine of its own in a test's cluster.</summary>
+/// <summary>An application instance with jobs, on its own simulated machine in a test cluster.</summary>
 internal sealed class JobInstance : IAsyncDisposable
 {
     private readonly TestCluster _cluster;
@@ -23,7 +23,8 @@ internal sealed class JobInstance : IAsyncDisposable
 
     public IServiceProvider Services => _host.Services;
 
-    /// <param name="ahead">By how much its clock is wrong.</param>
+    /// <summary>Starts an instance.</summary>
+    /// <param name="ahead">The offset of the instance's clock.</param>
     public static async Task<JobInstance> StartAsync(
         TestCluster cluster, string name, Action<IServiceCollection> configure, TimeSpan ahead = default, TimeSpan? ttl = null)
     {
@@ -45,10 +46,10 @@ internal sealed class JobInstance : IAsyncDisposable
         return instance;
     }
 
-    /// <summary>As by SIGTERM, up to the end of its services.</summary>
+    /// <summary>Stops the hosted services, as SIGTERM does.</summary>
     public Task StopAsync(CancellationToken timeIsUp = default) => _host.StopAsync(timeIsUp);
 
-    /// <summary>As by SIGKILL: nobody hears of it, and no run is waited for.</summary>
+    /// <summary>Simulates SIGKILL. The cluster is not notified, and running jobs are not awaited.</summary>
     public async Task KillAsync()
     {
         _isDisposed = true;
@@ -57,7 +58,7 @@ internal sealed class JobInstance : IAsyncDisposable
         await ((IAsyncDisposable)_host).DisposeAsync();
     }
 
-    /// <summary>As a process ends that was told to.</summary>
+    /// <summary>Stops and disposes the host, as a graceful process exit does.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_isDisposed)

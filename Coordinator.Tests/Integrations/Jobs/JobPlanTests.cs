@@ -4,46 +4,49 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Which run is next, by what the cluster says of a job. The schedule is "0 * * * *" where nothing else is said; times are of one day.</summary>
+/// <summary>
+/// Tests the choice of the next run from the job state in the cluster. The schedule is "0 * * * *" unless stated
+/// otherwise, and all times are on the same day.
+/// </summary>
 public sealed class JobPlanTests
 {
     private static readonly DateTimeOffset Day = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
 
     [Theory]
-    // Nothing was missed: the next hour, and at that time its run.
+    // No run was missed. The job waits for the next hour and then runs.
     [InlineData("01:00", "01:30", MissedRuns.RunOnce, null, "02:00")]
     [InlineData("01:00", "02:00", MissedRuns.RunOnce, "02:00", "02:00")]
     [InlineData("01:00", "02:00", MissedRuns.RunAll, "02:00", "02:00")]
     [InlineData("01:00", "02:00", MissedRuns.Skip, "02:00", "02:00")]
-    // Nobody was there at 02:00, 03:00 and 04:00.
+    // No instance was running at 02:00, 03:00 and 04:00.
     [InlineData("01:00", "04:30", MissedRuns.RunOnce, "04:00", "04:30")]
     [InlineData("01:00", "04:30", MissedRuns.RunAll, "02:00", "04:30")]
     [InlineData("01:00", "04:30", MissedRuns.Skip, null, "05:00")]
-    // Within a minute it is no missed run.
+    // A run that is at most one minute late does not count as missed.
     [InlineData("01:00", "02:01", MissedRuns.Skip, "02:00", "02:01")]
     [InlineData("01:00", "02:01:01", MissedRuns.Skip, null, "03:00")]
-    // Whoever is behind sees that a later run was started already.
+    // An instance whose clock is behind sees that a later run has already started.
     [InlineData("02:00", "01:59", MissedRuns.RunOnce, null, "03:00")]
-    public void Missed_runs_are_made_up_for_as_the_job_says(string dueAfter, string now, MissedRuns missed, string? due, string at) =>
+    public void Missed_runs_follow_the_missed_run_policy(string dueAfter, string now, MissedRuns missed, string? due, string at) =>
         Check(Next(now, new JobView { DueAfter = At(dueAfter) }, missed), due, at);
 
     [Theory]
-    // A run for 01:00 has ended at 03:20: 02:00 and 03:00 came while it was going on.
+    // The run for 01:00 ended at 03:20, so 02:00 and 03:00 became due while it was running.
     [InlineData(Overlap.Skip, MissedRuns.RunOnce, "03:20", null, "04:00")]
     [InlineData(Overlap.Wait, MissedRuns.RunOnce, "03:20", "03:00", "03:20")]
     [InlineData(Overlap.Stop, MissedRuns.RunOnce, "03:20", "03:00", "03:20")]
     [InlineData(Overlap.Wait, MissedRuns.Skip, "03:20", "03:00", "03:20")]
     [InlineData(Overlap.Wait, MissedRuns.Skip, "03:30", null, "04:00")]
     [InlineData(Overlap.Skip, MissedRuns.RunAll, "03:20", "02:00", "03:20")]
-    // An instance that has just been started leaves out what the others have left out.
+    // A newly started instance skips the same runs as the other instances.
     [InlineData(Overlap.Skip, MissedRuns.RunOnce, "03:59", null, "04:00")]
     [InlineData(Overlap.Skip, MissedRuns.RunOnce, "04:00", "04:00", "04:00")]
-    public void What_was_due_while_a_run_was_going_on_comes_after_it_or_not_at_all(
+    public void Runs_that_became_due_during_another_run_follow_the_overlap_policy(
         Overlap overlap, MissedRuns missed, string now, string? due, string at) =>
         Check(Next(now, new JobView { DueAfter = At("01:00"), FreeSince = At("03:20") }, missed, overlap), due, at);
 
     [Fact]
-    public void While_a_run_is_going_on_or_another_schedule_is_in_force_nothing_is_begun_nor_waited_for()
+    public void Nothing_is_scheduled_while_the_job_is_running_paused_or_on_another_schedule()
     {
         JobView job = new() { DueAfter = At("01:00") };
         Assert.Equal(JobStep.None, Next("04:30", job with { IsRunning = true }));
@@ -52,13 +55,13 @@ public sealed class JobPlanTests
     }
 
     [Theory]
-    // The run for 01:00 has failed, and is to be tried again at 01:40.
+    // The run for 01:00 failed and is to be retried at 01:40.
     [InlineData("01:30", MissedRuns.RunOnce, null, "01:40", 0)]
     [InlineData("01:40", MissedRuns.RunOnce, "01:00", "01:40", 2)]
-    // Nobody could: the next one takes its place, unless each is to have its run.
+    // No instance performed the retry. The next run replaces it unless the policy is RunAll.
     [InlineData("02:00", MissedRuns.RunOnce, "02:00", "02:00", 1)]
     [InlineData("02:00", MissedRuns.RunAll, "01:00", "02:00", 2)]
-    public void A_run_is_tried_again_when_its_time_has_come_and_before_the_next(string now, MissedRuns missed, string? due, string at, int attempt)
+    public void A_retry_starts_at_its_retry_time_and_before_the_next_run(string now, MissedRuns missed, string? due, string at, int attempt)
     {
         JobView job = new() { DueAfter = At("01:00"), FreeSince = At("01:10"), Waiting = new WaitingAttempt(At("01:00"), 2, At("01:40"), false) };
         JobStep step = Next(now, job, missed);
@@ -67,7 +70,7 @@ public sealed class JobPlanTests
     }
 
     [Fact]
-    public void With_each_run_wanted_the_next_one_waits_for_a_retry_whose_time_has_not_come()
+    public void With_RunAll_the_next_run_waits_for_a_pending_retry()
     {
         JobView job = new() { DueAfter = At("01:00"), Waiting = new WaitingAttempt(At("01:00"), 2, At("02:10"), false) };
         Check(Next("02:00", job, MissedRuns.RunAll), null, "02:10");
@@ -75,7 +78,7 @@ public sealed class JobPlanTests
     }
 
     [Fact]
-    public void What_somebody_asks_for_is_run_at_once_also_of_a_paused_job_and_stands_for_what_was_missed()
+    public void A_manually_requested_run_starts_immediately_even_if_paused_and_replaces_missed_runs()
     {
         JobView job = new() { DueAfter = At("01:00"), Waiting = new WaitingAttempt(At("03:10"), 1, At("03:10"), true) };
         Check(Next("03:10", job), "03:10", "03:10");
@@ -84,7 +87,7 @@ public sealed class JobPlanTests
     }
 
     [Fact]
-    public void With_each_run_wanted_what_somebody_asks_for_comes_after_all_that_was_missed()
+    public void With_RunAll_a_manually_requested_run_comes_after_all_missed_runs()
     {
         JobView job = new() { DueAfter = At("01:00"), Waiting = new WaitingAttempt(At("03:10"), 1, At("03:10"), true) };
         Check(Next("03:10", job, MissedRuns.RunAll), "02:00", "03:10");
@@ -95,24 +98,25 @@ public sealed class JobPlanTests
     [Theory]
     [InlineData(MissedRuns.RunOnce, "06:00")]
     [InlineData(MissedRuns.RunAll, "04:00")]
-    public void What_a_changed_schedule_would_have_wanted_before_counts_once_at_the_most(MissedRuns missed, string due)
+    public void Times_before_a_schedule_took_effect_cause_at_most_one_run(MissedRuns missed, string due)
     {
-        // It has been in force since 04:30; the last run was started by the one before, at 01:10.
+        // The schedule took effect at 04:30. The previous schedule started the last run at 01:10.
         JobView job = new() { DueAfter = At("01:10"), InForceSince = At("04:30") };
         Check(Next("06:30", job, missed), due, "06:30");
     }
 
     [Fact]
-    public void A_schedule_that_changes_during_the_night_begins_after_the_last_run()
+    public void A_schedule_that_changes_overnight_continues_from_the_last_run()
     {
         JobView job = new() { DueAfter = At("02:00").AddDays(-1), InForceSince = At("01:30") };
-        // 02:00 becomes 03:00 before it was due: one run. 02:00 becomes 01:00 after that: it is made up for at once.
+        // Changing 02:00 to 03:00 before it is due gives one run. Changing it to 01:00, which has passed, runs the job
+        // immediately.
         Check(JobPlan.Next(JobSchedule.Parse("0 3 * * *", "UTC", "x"), default, job with { DueAfter = At("00:00") }, At("01:30")), null, "03:00");
         Check(JobPlan.Next(JobSchedule.Parse("0 1 * * *", "UTC", "x"), default, job, At("01:30")), "01:00", "01:30");
     }
 
     [Fact]
-    public void Each_run_tells_when_the_next_one_is_due()
+    public void Each_run_reports_when_the_next_run_is_due()
     {
         Assert.Equal(At("05:00"), Next("04:30", new JobView { DueAfter = At("01:00") }).NextDue);
         Assert.Equal(At("05:00"), Next("04:30", new JobView { DueAfter = At("01:00") }, MissedRuns.RunAll).NextDue);

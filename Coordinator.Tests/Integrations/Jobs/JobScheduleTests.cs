@@ -3,7 +3,7 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>When a job is due by what people write.</summary>
+/// <summary>Tests the due times of the schedule formats that users write.</summary>
 public sealed class JobScheduleTests
 {
     [Theory]
@@ -19,17 +19,19 @@ public sealed class JobScheduleTests
     [InlineData("1m30s", "UTC", "2026-03-01 12:05Z", "2026-03-01 12:06Z")]
     [InlineData("00:15:00", "UTC", "2026-03-01 12:46Z", "2026-03-01 13:00Z")]
     [InlineData("1 day", "UTC", "2026-03-01 12:46Z", "2026-03-02 00:00Z")]
-    public void The_next_run_is_due(string schedule, string zone, string after, string due) =>
+    public void The_next_due_time_is_computed_for_cron_expressions_and_intervals(string schedule, string zone, string after, string due) =>
         Assert.Equal(Time(due), JobSchedule.Parse(schedule, zone, "x").After(Time(after)));
 
-    /// <summary>In Berlin 02:00 to 03:00 is missing on 29 March 2026, and comes twice on 25 October.</summary>
+    /// <summary>
+    /// In Berlin, the hour from 02:00 to 03:00 is skipped on March 29, 2026, and repeated on October 25.
+    /// </summary>
     [Theory]
     [InlineData("30 2 * * *", "2026-03-28 12:00Z", "2026-03-29 01:00Z", "2026-03-30 00:30Z")]
     [InlineData("0 3 * * *", "2026-03-28 12:00Z", "2026-03-29 01:00Z", "2026-03-30 01:00Z")]
     [InlineData("30 2 * * *", "2026-10-24 12:00Z", "2026-10-25 00:30Z", "2026-10-26 01:30Z")]
     [InlineData("*/30 * * * *", "2026-03-29 00:30Z", "2026-03-29 01:00Z", "2026-03-29 01:30Z")]
     [InlineData("*/30 * * * *", "2026-10-25 00:30Z", "2026-10-25 01:00Z", "2026-10-25 01:30Z")]
-    public void When_clocks_change_a_daily_run_is_due_once_and_an_hourly_one_each_hour(string schedule, string after, string first, string second)
+    public void Across_daylight_saving_changes_a_daily_run_is_due_once_and_a_frequent_run_keeps_its_interval(string schedule, string after, string first, string second)
     {
         JobSchedule berlin = JobSchedule.Parse(schedule, "Europe/Berlin", "x");
         DateTimeOffset? due = berlin.After(Time(after));
@@ -45,7 +47,7 @@ public sealed class JobScheduleTests
     [InlineData("*/15 * * * *", "Africa/Casablanca")]
     [InlineData("7m", "UTC")]
     [InlineData("H H * * *", "UTC")]
-    public void Looking_back_finds_what_looking_ahead_has_found(string schedule, string zone)
+    public void The_previous_due_time_is_consistent_with_the_next_due_time(string schedule, string zone)
     {
         JobSchedule job = JobSchedule.Parse(schedule, zone, "x");
         DateTimeOffset due = job.After(Time("2026-01-01 00:00Z"))!.Value;
@@ -59,7 +61,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void A_run_is_shown_the_time_of_its_schedules_zone_and_two_instances_of_one_text_agree()
+    public void Due_times_use_the_schedule_time_zone_and_hashed_schedules_agree_for_the_same_job_name()
     {
         JobSchedule job = JobSchedule.Parse("0 2 * * *", " Europe/Berlin", "x");
         Assert.Equal(("0 2 * * * Europe/Berlin", TimeSpan.FromHours(2)), (job.Text, job.After(Time("2026-07-01 00:00Z"))!.Value.Offset));
@@ -80,7 +82,7 @@ public sealed class JobScheduleTests
     [InlineData("0", "UTC", "an interval is 1s at the least")]
     [InlineData("tomorrow", "UTC", "\"tomorrow\". A cron expression has five fields")]
     [InlineData("0 2 * * *", "Europe/Bärlin", "TimeZone is \"Europe/Bärlin\"")]
-    public void What_is_no_schedule_is_refused_with_what_is_wrong(string schedule, string zone, string problem) =>
+    public void An_invalid_schedule_is_rejected_with_the_reason(string schedule, string zone, string problem) =>
         Assert.Contains(problem, Assert.Throws<FormatException>(() => JobSchedule.Parse(schedule, zone, "x")).Message, StringComparison.Ordinal);
 
     private static DateTimeOffset Time(string text) => DateTimeOffset.Parse(text, CultureInfo.InvariantCulture);

@@ -7,11 +7,11 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>How jobs are added and configured, and what the health check tells of them.</summary>
+/// <summary>Tests job registration, job configuration and the jobs health check.</summary>
 public sealed class JobSetupTests : JobTest
 {
     [Fact]
-    public void A_section_has_each_option_by_its_name()
+    public void Every_option_is_bound_by_name_from_a_configuration_section()
     {
         ScheduledJobOptions options = Read(
             ("Schedule", "0 2 * * *"), ("TimeZone", "Europe/Berlin"), ("OnMissedRuns", "runall"), ("OnOverlap", "Wait"), ("OnLostRun", "StartAgain"),
@@ -36,18 +36,18 @@ public sealed class JobSetupTests : JobTest
     [InlineData("Retries", "101", "Retries is 101, and has to be from 0 to 100")]
     [InlineData("RetryDelay", "25h", "RetryDelay is 1.01:00:00, and has to be from 0 to 1 day")]
     [InlineData("Shedule", "0 2 * * *", "Jobs:X:Shedule is not an option")]
-    public void What_is_wrong_is_told_when_the_host_starts_and_names_the_option(string option, string value, string problem) =>
+    public void An_invalid_option_fails_validation_and_is_named_in_the_error(string option, string value, string problem) =>
         Assert.Contains(problem, Assert.Throws<OptionsValidationException>(() => Read(("Schedule", "1h"), (option, value))).Message, StringComparison.Ordinal);
 
     [Fact]
-    public async Task A_client_that_is_not_there_keeps_the_host_from_starting()
+    public async Task A_missing_keyed_client_fails_host_startup()
     {
         InvalidOperationException fault = await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("one", job => job.ClientKey = "europe"));
         Assert.Contains("AddKeyedCoordinatorClient", fault.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void A_name_is_that_of_one_job()
+    public void Job_names_must_be_valid_and_unique()
     {
         ServiceCollection services = new();
         services.AddScheduledJob<WorkingJob>("x", job => job.Schedule = "1h");
@@ -58,7 +58,7 @@ public sealed class JobSetupTests : JobTest
     }
 
     [Fact]
-    public async Task The_health_check_tells_of_a_job_that_has_failed_or_has_not_succeeded_in_time()
+    public async Task The_health_check_reports_a_job_that_failed_or_did_not_succeed_in_time()
     {
         JobInstance one = await StartAsync("one", job => job.SucceedsWithin = TimeSpan.FromMinutes(20));
         await StartAsync("two", job => job.SucceedsWithin = TimeSpan.FromMinutes(20));
@@ -78,14 +78,14 @@ public sealed class JobSetupTests : JobTest
         Assert.Equal(
             "Job \"billing/hourly\": No run has succeeded since 2026-03-02 01:00:00 +00:00, and one was due at 2026-03-02 03:00:00 +00:00.",
             await TroubleAsync(one));
-        // Nobody has to be told what somebody has done on purpose.
+        // A job that was paused deliberately is not reported as unhealthy.
         await one.Client.Jobs.PauseAsync(Name);
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         Assert.Null(await TroubleAsync(one));
     }
 
     [Fact]
-    public async Task A_startup_task_runs_at_each_start_on_one_instance_at_a_time_and_before_the_instance_serves()
+    public async Task A_startup_task_runs_at_every_start_on_one_instance_at_a_time_before_the_instance_serves()
     {
         System.Collections.Concurrent.ConcurrentQueue<string> log = [];
         TaskCompletionSource first = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -108,7 +108,7 @@ public sealed class JobSetupTests : JobTest
     }
 
     [Fact]
-    public async Task Startup_tasks_run_in_their_order_also_where_the_hosts_services_start_all_at_once()
+    public async Task Startup_tasks_run_in_order_even_if_hosted_services_start_concurrently()
     {
         List<string> log = [];
         JobInstance one = await JobInstance.StartAsync(Cluster, "one", services => services
@@ -121,7 +121,7 @@ public sealed class JobSetupTests : JobTest
     }
 
     [Fact]
-    public async Task A_startup_task_that_fails_keeps_its_instance_from_serving_and_others_may_try()
+    public async Task A_failed_startup_task_stops_its_instance_from_serving_and_releases_the_lock()
     {
         List<string> log = [];
         InvalidOperationException fault = await Assert.ThrowsAsync<InvalidOperationException>(() => JobInstance.StartAsync(Cluster, "one", services => services
@@ -142,7 +142,9 @@ public sealed class JobSetupTests : JobTest
         return services.BuildServiceProvider().GetRequiredService<IOptionsMonitor<ScheduledJobOptions>>().Get("x");
     }
 
-    /// <summary>What one instance did, in its order, and then the next: the two overlap.</summary>
+    /// <summary>
+    /// Groups log entries by instance while keeping their order, because the entries of the two instances interleave.
+    /// </summary>
     private sealed class Stable : IComparer<string>
     {
         public int Compare(string? x, string? y) => string.CompareOrdinal(x![..3], y![..3]);

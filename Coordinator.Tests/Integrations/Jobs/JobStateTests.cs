@@ -4,13 +4,16 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>What an instance makes of what the cluster tells of a job that is due each hour. Times are of one day.</summary>
+/// <summary>
+/// Tests how an instance interprets the cluster's state of an hourly job. Times are on the same day unless they have a
+/// day prefix.
+/// </summary>
 public sealed class JobStateTests
 {
     private static readonly DateTimeOffset Day = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
 
     [Fact]
-    public void A_run_that_ended_tomorrow_by_a_wrong_clock_keeps_out_no_run_of_today()
+    public void A_run_with_a_future_end_time_from_a_wrong_clock_does_not_block_runs_today()
     {
         JobState state = New();
         state.Tell(Told("01:00", Run("01:00", began: "1.01:00", ended: "1.01:05")), At("01:05"));
@@ -19,7 +22,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void A_job_that_may_start_tomorrow_by_a_wrong_clock_is_put_again_until_that_is_corrected()
+    public void A_job_with_a_future_start_from_a_wrong_clock_is_registered_again_until_it_is_corrected()
     {
         JobState state = New();
         state.Putting(At("01:00"));
@@ -35,7 +38,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void What_this_instance_started_with_a_wrong_clock_of_its_own_keeps_nothing_out_either()
+    public void A_run_that_this_instance_started_with_a_wrong_clock_does_not_block_later_runs()
     {
         JobState state = New();
         state.Tell(Told("01:00"), At("01:00"));
@@ -46,7 +49,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void A_schedule_that_may_come_back_is_put_until_the_cluster_has_heard_of_it()
+    public void A_replaced_schedule_that_can_be_restored_is_registered_again_until_the_put_succeeds()
     {
         JobState state = New();
         JobInfo replaced = Told("01:00");
@@ -60,7 +63,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void Resumed_a_job_is_in_no_trouble_for_what_was_due_before()
+    public void A_resumed_job_is_not_unhealthy_because_of_runs_that_were_due_earlier()
     {
         JobState state = New();
         JobRunInfo failed = Run("01:00", began: "01:00", ended: "01:01");

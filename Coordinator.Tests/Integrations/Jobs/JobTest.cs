@@ -6,7 +6,10 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>A cluster on the test's time, which begins at midnight, and instances with a job that is due each hour where nothing else is said.</summary>
+/// <summary>
+/// A base class with a test cluster on virtual time that starts at midnight, and instances whose job is due hourly by
+/// default.
+/// </summary>
 public abstract class JobTest : IAsyncLifetime
 {
     private protected const string Name = "billing/hourly";
@@ -45,10 +48,12 @@ public abstract class JobTest : IAsyncLifetime
 
     private protected async Task<JobDescription> DescribeAsync() => (await Cluster.CreateClient().Jobs.GetAsync(Name))!;
 
-    /// <summary>How the past runs ended, the first one first.</summary>
+    /// <summary>Returns the outcomes of past runs, oldest first.</summary>
     private protected async Task<IEnumerable<JobRunOutcome?>> OutcomesAsync() => (await DescribeAsync()).Runs.Reverse().Select(run => run.Outcome);
 
-    /// <summary>What the health check tells there.</summary>
+    /// <summary>
+    /// Returns the problem that the instance's health check reports, or <see langword="null"/> if it is healthy.
+    /// </summary>
     private protected static async Task<string?> TroubleAsync(JobInstance instance)
     {
         HealthReport report = await instance.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync();

@@ -9,11 +9,15 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
-/// Days of an application with 20 instances, whose clocks differ by up to two minutes, and which run four jobs three times a day: half of them give
-/// a lost run up, and half start it again. Of each three due times one has an instance killed while it runs them, and one has it paused. In the first
-/// night the clocks change, forward if the seed is odd and back if it is even; then the cluster is away over a due time, and a deployment that is
-/// rolled out instance by instance changes the schedule. COORDINATOR_JOBS=20 and COORDINATOR_JOB_DAYS=12 are 720 due runs.
+/// Simulates several days of an application with 20 instances, whose clocks are off by up to two minutes. The instances
+/// run four jobs three times a day. Half of the jobs abandon a lost run, and half restart it.
 /// </summary>
+/// <remarks>
+/// Of every three due times, one has an instance killed during its runs and one has an instance paused. Daylight saving
+/// changes in the first night, forward for an odd seed and back for an even seed. Later, the cluster is unavailable
+/// across a due time, and a rolling deployment changes the schedule. COORDINATOR_JOBS=20 and COORDINATOR_JOB_DAYS=12
+/// give 720 due runs.
+/// </remarks>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 [Trait("Category", "Long")]
 public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
@@ -49,9 +53,12 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.DisposeAsync();
     }
 
-    /// <summary>Not in the context of the tests' own, through which the time would have to pass each time.</summary>
+    /// <summary>
+    /// Runs outside the test framework's synchronization context, which every step of virtual time would otherwise have
+    /// to pass through.
+    /// </summary>
     [Fact]
-    public Task Each_due_run_is_started_once_or_as_the_job_says_and_no_late_write_is_accepted() => Task.Run(RunAsync);
+    public Task Each_due_run_starts_once_or_follows_the_lost_run_policy_and_no_late_write_is_accepted() => Task.Run(RunAsync);
 
     private async Task RunAsync()
     {
@@ -126,7 +133,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
         return _cluster.SkipAsync(due - now + after);
     }
 
-    /// <summary>From a minute before runs are due on.</summary>
+    /// <summary>Takes the cluster down, starting one minute before runs are due.</summary>
     private async Task LoseClusterAsync(string schedule)
     {
         await SkipToRunAsync(schedule, TimeSpan.FromMinutes(-1));
@@ -165,7 +172,9 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.ResumeAsync(holder.Instance.Client);
     }
 
-    /// <summary>One instance after the other, as a rolling deployment does: the new ones have another schedule.</summary>
+    /// <summary>
+    /// Replaces the instances one at a time, as a rolling deployment does. The new instances have a different schedule.
+    /// </summary>
     private async Task DeployAsync()
     {
         foreach (Member old in _members.ToArray())
@@ -191,7 +200,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
         await member.Instance!.KillAsync();
     }
 
-    /// <summary>What the runs of one job have done, and a store that they write to.</summary>
+    /// <summary>Records what the runs of one job did, and provides the fenced store that they write to.</summary>
     private sealed class Ledger
     {
         private readonly Lock _gate = new();
@@ -212,7 +221,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
 
         public int Refused { get; private set; }
 
-        /// <summary>Of a run after a later one's.</summary>
+        /// <summary>The number of writes that were accepted after a write of a later run.</summary>
         public int AcceptedLate { get; private set; }
 
         public void Begin(JobRun run, TimeSpan delay)
@@ -231,7 +240,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
 
         public void Write(JobRun run)
         {
-            // By the store alone: it doesn't ask whether it still holds the lock.
+            // Only the store decides. The run does not check whether it still holds the lock.
             bool isAccepted = _store.Admits(run);
             lock (_gate)
             {
@@ -269,7 +278,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
                 for (int part = 0; part < 5; part++)
                 {
                     ledger.Write(run);
-                    // It doesn't listen to anybody, as a program that was paused can't.
+                    // The run ignores cancellation, as a paused process would.
                     await Task.Delay(RunTime / 5, time, CancellationToken.None);
                     if (IsDead)
                         return;

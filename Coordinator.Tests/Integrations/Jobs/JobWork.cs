@@ -4,7 +4,7 @@ using Coordinator.Hosting;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>What the jobs of a test do, and what they have done, on all instances.</summary>
+/// <summary>Defines what the jobs of a test do, and records their runs on all instances.</summary>
 internal sealed class JobWork
 {
     private readonly TaskCompletionSource _isTestOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -12,17 +12,17 @@ internal sealed class JobWork
 
     public IReadOnlyList<JobRun> Runs => [.. _begun.Select(one => one.Run)];
 
-    /// <summary>Where each has begun.</summary>
+    /// <summary>The instance on which each run started.</summary>
     public IReadOnlyList<string> Instances => [.. _begun.Select(one => one.Instance)];
 
-    /// <summary>When they were due, in the order of their starts.</summary>
+    /// <summary>The due time of each run, in start order.</summary>
     public IReadOnlyList<DateTimeOffset> Due => [.. Runs.Select(run => run.ScheduledFor)];
 
     public Func<JobRun, CancellationToken, Task> Do { get; set; } = (_, _) => Task.CompletedTask;
 
     public Task UntilToldAsync(JobRun run, CancellationToken stopping) => _isTestOver.Task.WaitAsync(stopping);
 
-    /// <summary>Nobody has to wait for what is still going on.</summary>
+    /// <summary>Completes all runs that are still waiting, so that shutdown does not wait for them.</summary>
     public void End() => _isTestOver.TrySetResult();
 
     public Task BeginAsync(JobRun run, string instance, CancellationToken stopping)

@@ -3,11 +3,11 @@ using Coordinator.Hosting;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Jobs of several instances, as long as all goes well, and as people steer them.</summary>
+/// <summary>Tests jobs on several instances without failures, and the operator commands that control them.</summary>
 public sealed class ScheduledJobTests : JobTest
 {
     [Fact]
-    public async Task Of_several_instances_one_starts_each_run_though_their_clocks_differ()
+    public async Task Exactly_one_of_several_instances_starts_each_run_despite_clock_skew()
     {
         foreach (int minutes in new[] { 0, 2, -2, 1, 0 })
             await StartAsync($"{minutes} minutes ahead, {Work.GetHashCode() + minutes}", ahead: minutes * Minute);
@@ -19,12 +19,12 @@ public sealed class ScheduledJobTests : JobTest
         Assert.Equal(("0 * * * *", 5, Midnight + 4 * Hour), (job.Schedule, job.InstanceCount, job.NextDue));
         Assert.Equal(Work.Runs.Select(run => run.FencingToken).Reverse(), job.Runs.Select(run => run.FencingToken));
         Assert.All(job.Runs, run => Assert.Equal(JobRunOutcome.Succeeded, run.Outcome));
-        // None before its time by the cluster's clock, and none much later.
+        // By the cluster's clock, no run starts early or much later than its due time.
         Assert.All(job.Runs, run => Assert.InRange(run.StartedAt - run.ScheduledFor, TimeSpan.Zero, TimeSpan.FromSeconds(2)));
     }
 
     [Fact]
-    public async Task A_year_of_nights_has_one_run_each_also_where_clocks_change()
+    public async Task A_nightly_job_runs_once_per_night_for_a_year_including_daylight_saving_changes()
     {
         await StartAsync("one", job => (job.Schedule, job.TimeZone) = ("30 2 * * *", "Europe/Berlin"));
 
@@ -36,7 +36,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
-    public async Task A_failed_run_is_tried_again_as_often_as_the_job_says_and_each_try_has_a_scope_of_its_own()
+    public async Task A_failed_run_is_retried_up_to_the_configured_number_of_retries()
     {
         Work.Do = (run, _) => run.Attempt < 3 ? throw new InvalidOperationException("no disk") : Task.CompletedTask;
         JobInstance one = await StartAsync("one", job => (job.Retries, job.RetryDelay) = (2, TimeSpan.FromSeconds(5)));
@@ -51,7 +51,7 @@ public sealed class ScheduledJobTests : JobTest
         Assert.Equal("InvalidOperationException: no disk", (await DescribeAsync()).Runs[^1].Message);
         Assert.Contains(one.Log.Lines, line => line.Id == 4260 && line.Text.EndsWith("It is tried again after 00:00:10.", StringComparison.Ordinal));
 
-        // That was the last one, had it failed, too.
+        // The third attempt is the last one, even if it also fails.
         Work.Do = (_, _) => throw new InvalidOperationException("no disk");
         await Cluster.SkipAsync(Hour - Minute);
         await Cluster.AdvanceAsync(2 * Minute);
@@ -61,7 +61,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_that_takes_longer_than_it_may_is_told_to_stop()
+    public async Task A_run_that_exceeds_its_time_limit_is_canceled()
     {
         Work.Do = Work.UntilToldAsync;
         await StartAsync("one", job => job.TimeLimit = TimeSpan.FromMinutes(10));
@@ -75,15 +75,15 @@ public sealed class ScheduledJobTests : JobTest
     [InlineData(Overlap.Skip, new[] { 1, 3 })]
     [InlineData(Overlap.Wait, new[] { 1, 2, 3 })]
     [InlineData(Overlap.Stop, new[] { 1, 2, 3 })]
-    public async Task A_run_that_is_still_going_on_when_the_next_is_due_keeps_that_out_or_waiting_or_ends(Overlap overlap, int[] hours)
+    public async Task A_run_that_is_still_running_when_the_next_is_due_follows_the_overlap_policy(Overlap overlap, int[] hours)
     {
-        // The first one takes 70 minutes, if it may.
+        // The first run takes 70 minutes unless it is canceled.
         Work.Do = (run, stopping) => run.ScheduledFor == Midnight + Hour ? Task.Delay(70 * Minute, Cluster.Time, stopping) : Task.CompletedTask;
         await StartAsync("one", job => job.OnOverlap = overlap);
         await StartAsync("other", job => job.OnOverlap = overlap);
         await Cluster.SkipAsync(2 * Hour + 5 * Minute);
         Assert.Equal(overlap == Overlap.Stop ? 2 : 1, Work.Due.Count);
-        // One that is started now leaves out what the others have left out.
+        // An instance that starts now skips the same runs as the others.
         await StartAsync("late", job => job.OnOverlap = overlap);
         await Cluster.SkipAsync(Hour);
 
@@ -92,7 +92,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
-    public async Task People_pause_resume_and_run_a_job_and_remove_one_that_no_instance_has()
+    public async Task A_job_can_be_paused_resumed_run_manually_and_removed_once_no_instance_registers_it()
     {
         CoordinatorJobs jobs = Cluster.CreateClient("person").Jobs;
         JobInstance one = await StartAsync("one");
@@ -121,7 +121,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_ends_when_somebody_asks_for_its_lock_and_doesnt_begin_while_another_program_has_it()
+    public async Task A_run_stops_on_a_release_request_and_does_not_start_while_another_client_holds_its_lock()
     {
         Work.Do = Work.UntilToldAsync;
         JobInstance one = await StartAsync("one");

@@ -10,8 +10,8 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Who is let in, and what he may do there, over HTTP and by the .NET client.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests authentication and authorization over HTTP and through the .NET client.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 public sealed class AccessHttpTests : IAsyncLifetime
 {
     private const string OperatorToken = "crd_operator-of-this-test";
@@ -40,7 +40,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Whoever_shows_nothing_or_something_wrong_is_not_let_in()
+    public async Task A_request_with_missing_or_invalid_credentials_is_unauthorized()
     {
         HttpAnswer nothing = await _silo.SendAsync("GET", "/v1/status");
         Assert.Equal((HttpStatusCode.Unauthorized, "Bearer"), (nothing.Status, nothing.Headers["WWW-Authenticate"]));
@@ -53,7 +53,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Another_operators_token_takes_the_place_of_the_former_at_once()
+    public async Task A_new_operator_token_replaces_the_previous_one_immediately()
     {
         const string Next = "another-operator-of-this-test";
         HttpInterfaceOptions? options = null;
@@ -68,7 +68,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_token_gives_what_the_policy_gives_its_identity_until_it_is_ended()
+    public async Task A_token_has_the_permissions_of_its_identity_until_it_is_revoked()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         (string token, string id) = await MakeTokenAsync("""{"identity": "shop-api", "groups": ["services"], "expiresInSeconds": 3600}""");
@@ -79,14 +79,14 @@ public sealed class AccessHttpTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.Forbidden, (await SendAsync("GET", "/v1/config?prefix=&watch=true", token)).Status);
 
         Assert.Equal(HttpStatusCode.OK, (await SendAsync("DELETE", $"/v1/access/tokens/{id}", OperatorToken)).Status);
-        // The silo remembers for a moment that it was good.
+        // The silo caches a valid token for a short time.
         using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
         while ((await PutAsync("shop/a", token)).Status != HttpStatusCode.Unauthorized)
             await Task.Delay(100, patience.Token);
     }
 
     [Fact]
-    public async Task In_a_new_cluster_without_a_policy_a_token_does_everything_but_administer()
+    public async Task In_a_new_cluster_without_a_policy_a_token_can_do_everything_except_administer()
     {
         NewPeer founded = GroupBootstrap.Create(1, _ => GroupBootstrap.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
         await using StateGateway group = new(CoordinationState.ReadSnapshot(founded.SnapshotData).Settings);
@@ -117,7 +117,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_is_only_called_operator_is_recorded_as_such()
+    public async Task An_identity_that_is_merely_named_operator_is_recorded_differently_from_the_operator()
     {
         (string token, _) = await MakeTokenAsync("""{"identity": "operator"}""");
         await SendAsync("POST", "/v1/access/tokens", token, """{"identity": "shop-api"}""");
@@ -126,7 +126,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Tokens_whose_times_are_no_dates_are_listed_and_no_longer_made()
+    public async Task Tokens_with_out_of_range_times_are_listed_but_can_no_longer_be_created()
     {
         await using HttpMemoryGateway group = new()
         {
@@ -148,7 +148,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_wait_ends_soon_after_the_token_that_it_was_opened_with()
+    public async Task A_wait_ends_soon_after_its_access_token_is_revoked()
     {
         bool isGood = true;
         await using HttpMemoryGateway group = new()
@@ -177,7 +177,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Whoever_lacks_a_right_is_told_which_and_the_same_whether_the_name_exists()
+    public async Task A_denial_names_the_missing_permission_and_does_not_reveal_whether_the_name_exists()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         (string token, _) = await MakeTokenAsync("""{"identity": "shop-api", "groups": ["services"]}""");
@@ -193,7 +193,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_was_read_of_the_policy_can_be_sent_back_once()
+    public async Task A_policy_that_was_read_can_be_written_back_only_once()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         string read = (await SendAsync("GET", "/v1/access", OperatorToken)).Text;
@@ -202,9 +202,11 @@ public sealed class AccessHttpTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.PreconditionFailed, (await SendAsync("PUT", "/v1/access", OperatorToken, read)).Status);
     }
 
-    /// <summary>As after a restore from backups of different moments, or when somebody else puts one at the same time.</summary>
+    /// <summary>
+    /// Versions can differ after a restore from backups of different times, or after a concurrent policy write.
+    /// </summary>
     [Fact]
-    public async Task A_policy_comes_to_all_groups_though_one_has_a_later_version()
+    public async Task A_policy_reaches_all_groups_even_if_one_has_a_later_version()
     {
         await using StateGateway first = new(), second = new(), third = new();
         second.Log.Apply(new Command
@@ -224,7 +226,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_policy_that_has_not_come_to_all_groups_is_no_refusal_and_can_be_put_again()
+    public async Task A_policy_that_reached_only_some_groups_reports_an_unknown_outcome_and_can_be_written_again()
     {
         const string policy = """{"enabled": false, "version": 0}""";
         bool isReached = false;
@@ -251,7 +253,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_policy_is_one_request_however_many_groups_it_goes_to()
+    public async Task A_policy_write_counts_as_one_request_regardless_of_the_number_of_groups()
     {
         HttpMemoryGateway[] groups = [.. Enumerable.Range(0, 40).Select(group => new HttpMemoryGateway(group)
         {
@@ -264,7 +266,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_change_by_somebody_without_a_name_is_noted_with_his_address()
+    public async Task A_change_by_an_anonymous_caller_is_audited_with_its_address()
     {
         await using StateGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options => options.OperatorToken = OperatorToken);
@@ -282,14 +284,14 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Changes_and_refusals_are_told_to_whoever_may_administer()
+    public async Task Changes_and_rejections_are_visible_only_to_administrators()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         (string token, _) = await MakeTokenAsync("""{"identity": "shop-api", "groups": ["services"]}""");
         await PutAsync("shop/a", token);
         await PutAsync("other/a", token);
         await PutAsync("other/a", token);
-        // What an application that follows its settings asks for by itself.
+        // An application that follows its settings sends this request automatically.
         Assert.Equal(HttpStatusCode.Forbidden, (await SendAsync("GET", "/v1/config?prefix=~releases/other/", token)).Status);
 
         JsonElement changes = (await SendAsync("GET", "/v1/audit", OperatorToken)).Json.GetProperty("changes");
@@ -303,7 +305,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_client_shows_its_token_and_is_told_at_once_when_that_is_no_good()
+    public async Task The_client_sends_its_token_and_fails_immediately_if_it_is_not_authorized()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         (string token, _) = await MakeTokenAsync("""{"identity": "shop-api", "groups": ["services"]}""");

@@ -3,33 +3,41 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Who may do one thing, as docs/access.md says; operators always may.</summary>
-/// <param name="Own">Roles, on names that they were given and with their own session.</param>
-/// <param name="Others">Roles, on other names and with another one's session.</param>
+/// <summary>
+/// The roles that are allowed to perform one operation, as specified in docs/access.md. Operators are always allowed.
+/// </summary>
+/// <param name="Own">The roles that are allowed on their granted names and with their own session.</param>
+/// <param name="Others">The roles that are allowed on other names and with another identity's session.</param>
 internal sealed record AccessRow(string Own, string Others = "")
 {
     public const string Everybody = "nobody read write hold force observe administer overseer";
 
-    /// <summary>Whoever has said who he is, and may do anything at all.</summary>
+    /// <summary>Every authenticated identity that has at least one permission.</summary>
     public const string Named = "read write hold force observe administer overseer";
 
     public bool Allows(string role, bool isOwn) => role == AccessMatrix.Operator || (isOwn ? Own : Others).Split(' ').Contains(role);
 }
 
-/// <summary>What one cell is about: a name and sessions, one's own or another one's.</summary>
+/// <summary>
+/// The name, session and lease that one matrix cell targets, which belong to the caller or to another identity.
+/// </summary>
 internal sealed record AccessTarget(string Name, long SessionId, long LeaseId)
 {
     public string Prefix => Name[..(Name.IndexOf('/', StringComparison.Ordinal) + 1)];
 }
 
 /// <summary>
-/// Every route, operation, query, watch and cluster request with who may do it. Invariant: what is not in here fails a test.
+/// Lists every route, command, query, watch and cluster request with the roles that are allowed to use it. A test fails
+/// for anything that is missing.
 /// </summary>
 internal static class AccessMatrix
 {
     public const string Operator = "operator";
 
-    /// <summary>Each permission's role has it alone, on names that begin with "own/"; the overseer observes all names.</summary>
+    /// <summary>
+    /// Each permission has a role with only that permission on names that start with "own/". The overseer role can
+    /// observe all names.
+    /// </summary>
     public static readonly string[] Roles = [.. AccessRow.Everybody.Split(' '), Operator];
 
     private static readonly AccessRow All = new(AccessRow.Everybody, AccessRow.Everybody);
@@ -43,7 +51,7 @@ internal static class AccessMatrix
     private static readonly AccessRow OwnSession = new(AccessRow.Named);
     private static readonly AccessRow SeeSession = new(AccessRow.Named, "overseer");
 
-    /// <summary>It takes two permissions, and no role here has both.</summary>
+    /// <summary>The operation needs two permissions, and no role in the matrix has both.</summary>
     private static readonly AccessRow OperatorAlone = new("");
 
     public static readonly IReadOnlyDictionary<string, AccessRow> Routes = new Dictionary<string, AccessRow>
@@ -140,7 +148,9 @@ internal static class AccessMatrix
         ["GET /metrics"] = All,
     };
 
-    /// <summary>Where the valid input of the table of bad input is about no name, or about another one.</summary>
+    /// <summary>
+    /// Returns a request body for routes whose valid input in the bad-input table targets no name or a different one.
+    /// </summary>
     public static string? BodyOf(string route, AccessTarget target, string policy) => route switch
     {
         "POST /v1/txn" => $$"""{"then":[{"get":"{{target.Name}}"}]}""",
@@ -183,7 +193,7 @@ internal static class AccessMatrix
         (_ => new Command { EndHoldBack = new EndHoldBack() }, Administer),
     ];
 
-    /// <summary>These are not for clients, whoever they are.</summary>
+    /// <summary>The commands that no client is allowed to send.</summary>
     public static readonly Command[] NotForClients =
     [
         new() { KeepAlive = new KeepAlive() }, new() { AdvanceTime = new AdvanceTime() }, new() { CheckState = new CheckState() },

@@ -4,8 +4,11 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Each cell of <see cref="AccessMatrix"/>: who may do what over HTTP and over the wire, on own names and on others'.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>
+/// Tests each cell of <see cref="AccessMatrix"/> over HTTP and over the wire protocol, on the caller's own names and on
+/// other names.
+/// </summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 public sealed class AccessMatrixTests : IAsyncLifetime
 {
     private const string OperatorToken = "crd_operator-of-this-test";
@@ -47,7 +50,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Everything_that_can_be_asked_for_has_its_row()
+    public void Every_route_and_request_type_has_a_row_in_the_matrix()
     {
         Assert.Equal([.. Permissions], AccessRow.Named.Split(' ')[..^1]);
         Assert.Equal(
@@ -61,7 +64,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Over_HTTP_everybody_may_do_what_the_matrix_says()
+    public async Task Permissions_over_HTTP_match_the_matrix()
     {
         List<string> wrong = [];
         foreach ((string route, AccessRow row) in AccessMatrix.Routes)
@@ -77,7 +80,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Over_the_wire_everybody_may_do_what_the_matrix_says()
+    public async Task Permissions_over_the_wire_match_the_matrix()
     {
         List<string> wrong = [];
         CheckedGateway gateway = new([_group], new(), NullLogger.Instance);
@@ -124,21 +127,27 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         throw new InvalidOperationException("A watch has ended without a page.");
     }
 
-    /// <summary>Another one's session, wait or lease is as if it were not there; in these cells one's own always is.</summary>
+    /// <summary>
+    /// Records a mismatch with the matrix. Another identity's session, wait or lease is reported as not found, whereas
+    /// the caller's own always exists in these cells.
+    /// </summary>
     private static void Compare(List<string> wrong, object what, string role, bool isOwn, AccessRow row, ErrorCode error)
     {
         bool isRefused = error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated or ErrorCode.SessionNotFound or ErrorCode.LeaseNotFound
             or ErrorCode.NotWaiting;
         if (isRefused == row.Allows(role, isOwn))
-            wrong.Add($"{what} by {role} on {(isOwn ? "own" : "others'")} is {error}");
+            wrong.Add($"{what} by {role} on {(isOwn ? "own" : "others'")} names returned {error}");
     }
 
-    /// <summary>Fresh ones for each cell, as many end what they are about. Both have a wait, with request 1.</summary>
+    /// <summary>
+    /// Creates a new session and lease for each cell, because many operations end their target. The session has a wait
+    /// with request ID 1.
+    /// </summary>
     private AccessTarget Prepare(string role, bool isOwn)
     {
         Identity owner = isOwn ? IdentityOf(role) : IdentityOf(AccessMatrix.Operator);
         string name = $"{(isOwn ? "own" : "others")}/{_group.Log.LastIndex}";
-        // Nobody has a session: whose he names then is never his.
+        // An anonymous caller cannot have a session, so any session that it names belongs to another identity.
         long session = Make(owner, new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
         long lease = Make(owner, new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = 60_000_000 } }).Token;
         if (session != 0)
@@ -146,7 +155,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         return new AccessTarget(name, session == 0 ? 1 : session, lease == 0 ? 1 : lease);
     }
 
-    /// <summary>An operator may do so in anybody's session.</summary>
+    /// <summary>Makes a session wait for a lock, using an operator, who can act in any session.</summary>
     private void LetWait(long session)
     {
         Identity all = IdentityOf(AccessMatrix.Operator);

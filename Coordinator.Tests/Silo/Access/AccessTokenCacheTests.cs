@@ -4,7 +4,7 @@ using Coordinator.Tests.Client;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Of a silo whose own replica has not heard from the others, which answer nothing.</summary>
+/// <summary>Tests the token cache of a silo whose replica is out of date and whose peers do not respond.</summary>
 public sealed class AccessTokenCacheTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -12,7 +12,7 @@ public sealed class AccessTokenCacheTests
     private readonly TaskCompletionSource<QueryAnswer> _never = new();
 
     [Fact]
-    public async Task A_token_that_the_replica_knows_is_good_also_for_who_had_no_time_to_wait_for_it()
+    public async Task A_token_that_the_local_replica_knows_is_accepted_even_after_an_earlier_lookup_was_canceled()
     {
         await using HttpMemoryGateway group = GroupThatAnswers(new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop" } } });
         AccessTokenCache cache = new(group, TimeProvider.System);
@@ -26,14 +26,14 @@ public sealed class AccessTokenCacheTests
     }
 
     [Fact]
-    public async Task One_that_it_does_not_know_may_have_been_made_since()
+    public async Task A_token_that_the_local_replica_does_not_know_reports_NoQuorum_because_it_might_be_new()
     {
         await using HttpMemoryGateway group = GroupThatAnswers(new QueryAnswer { Error = ErrorCode.TokenNotFound });
         Assert.Equal((null, ErrorCode.NoQuorum), await new AccessTokenCache(group, TimeProvider.System).FindAsync("crd_a", "", CancellationToken.None).WaitAsync(Patience));
     }
 
     [Fact]
-    public async Task However_many_wrong_tokens_come_the_good_ones_stay_remembered()
+    public async Task Valid_tokens_stay_cached_regardless_of_the_number_of_invalid_tokens()
     {
         await using HttpMemoryGateway group = new() { Querying = query => Task.FromResult(IsOf("crd_good", query) ? Good() : Wrong()) };
         AccessTokenCache cache = new(group, new StoppedTime());
@@ -49,7 +49,7 @@ public sealed class AccessTokenCacheTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Of_an_address_that_sends_many_wrong_tokens_few_are_looked_up_at_a_time_and_a_good_one_among_them_is_found(bool isCurrent)
+    public async Task Lookups_for_an_address_with_many_invalid_tokens_are_throttled_but_still_find_a_valid_token(bool isCurrent)
     {
         const int AtOnce = TokenSender.PerSecondMax + 1, Sent = 200;
         TaskCompletionSource quorum = new();
@@ -70,13 +70,13 @@ public sealed class AccessTokenCacheTests
             cache.FindAsync(token, address, CancellationToken.None);
         int AskedQuorum() => group.Asked.Count(query => !query.Serializable);
 
-        // One that is good doesn't count.
+        // A valid token does not count toward the limit.
         Assert.Equal("shop", (await FindAsync("crd_other")).Token?.Identity);
         Task<(AccessTokenInfo? Token, ErrorCode Error)>[] wrong = [.. Enumerable.Range(0, AtOnce).Select(i => FindAsync($"crd_{i}"))];
         Task<(AccessTokenInfo? Token, ErrorCode Error)> good = FindAsync("crd_new");
         Task<(AccessTokenInfo? Token, ErrorCode Error)>[] more = [.. Enumerable.Range(AtOnce, Sent).Select(i => FindAsync($"crd_{i}"))];
         Assert.Equal(1 + AtOnce, AskedQuorum());
-        // Another address is not to blame.
+        // Another address is not throttled.
         Task elsewhere = FindAsync("crd_x", "10.0.0.1");
         Assert.Equal(2 + AtOnce, AskedQuorum());
 
@@ -89,7 +89,7 @@ public sealed class AccessTokenCacheTests
     }
 
     [Fact]
-    public async Task A_token_that_a_replica_here_knows_waits_for_no_wrong_ones()
+    public async Task A_token_that_the_local_replica_knows_does_not_wait_behind_invalid_tokens()
     {
         await using HttpMemoryGateway group = new()
         {
@@ -103,7 +103,7 @@ public sealed class AccessTokenCacheTests
     }
 
     [Fact]
-    public async Task Whoever_was_let_in_by_a_token_that_has_ended_does_not_stay_by_sending_wrong_ones()
+    public async Task A_caller_with_a_revoked_token_cannot_stay_authenticated_by_sending_invalid_tokens()
     {
         bool hasEnded = false, isSlow = false;
         await using HttpMemoryGateway group = new()

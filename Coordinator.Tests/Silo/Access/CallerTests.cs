@@ -5,11 +5,11 @@ using Microsoft.AspNetCore.Http;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Whom an application in front has authenticated.</summary>
+/// <summary>Tests callers that the hosting application has authenticated.</summary>
 public sealed class CallerTests
 {
     [Fact]
-    public void A_users_roles_are_his_groups_whatever_his_identity_calls_them()
+    public void A_users_roles_become_groups_regardless_of_the_role_claim_type()
     {
         ClaimsIdentity openId = new(
             [new Claim("name", "ann"), new Claim("roles", "shop"), new Claim("roles", "shop"), new Claim("roles", ""), new Claim(ClaimTypes.Role, "plain")],
@@ -20,7 +20,7 @@ public sealed class CallerTests
     }
 
     [Fact]
-    public void Of_very_many_roles_as_many_count_as_may()
+    public void Roles_beyond_the_group_limit_are_ignored()
     {
         ClaimsIdentity rich = new(
             [new Claim(ClaimTypes.Name, "bob"), .. Enumerable.Range(0, 1000).Select(role => new Claim(ClaimTypes.Role, $"role {role}"))], "Cookies");

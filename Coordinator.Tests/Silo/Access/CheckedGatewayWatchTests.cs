@@ -6,13 +6,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What watches pass through on their way to the group.</summary>
+/// <summary>Tests the checks that a watch passes on its way to the group.</summary>
 public sealed class CheckedGatewayWatchTests
 {
     private static readonly Watch Valid = new() { Config = new WatchConfig { Key = "k" } };
 
     [Fact]
-    public async Task What_is_no_watch_is_refused_before_the_group_hears_of_it()
+    public async Task An_invalid_watch_is_rejected_before_it_reaches_the_group()
     {
         var group = new PagesThenFailure(pages: 1);
 
@@ -22,7 +22,7 @@ public sealed class CheckedGatewayWatchTests
     }
 
     [Fact]
-    public async Task What_fails_in_the_silo_is_a_last_page_that_says_so()
+    public async Task A_failure_in_the_silo_ends_the_watch_with_an_error_page()
     {
         List<WatchPage> pages = await ReadAsync(new PagesThenFailure(pages: 2), Valid);
 
@@ -30,7 +30,7 @@ public sealed class CheckedGatewayWatchTests
     }
 
     [Fact]
-    public async Task Only_the_callers_own_leaving_is_an_exception()
+    public async Task Only_cancellation_by_the_caller_throws_an_exception()
     {
         using var leave = new CancellationTokenSource();
         await leave.CancelAsync();

@@ -14,8 +14,8 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Callers that say who they are by a certificate.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests callers that authenticate with a client certificate.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 public sealed class ClientCertificateTests : IAsyncLifetime
 {
     private const string ForClients = "1.3.6.1.5.5.7.3.2";
@@ -51,7 +51,7 @@ public sealed class ClientCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_caller_is_who_its_certificate_names()
+    public async Task A_callers_identity_comes_from_its_certificate()
     {
         Assert.Equal("shop-api of services+europe", await AskAsync(Make("clients", "CN=shop-api, OU=services, OU=europe, O=Example", ForClients)));
         Assert.Equal(" of ", await AskAsync(null));
@@ -61,11 +61,11 @@ public sealed class ClientCertificateTests : IAsyncLifetime
     [InlineData("strangers", "CN=shop-api", ForClients)]
     [InlineData("clients", "CN=shop-api", ForServers)]
     [InlineData("clients", "O=Example", ForClients)]
-    public async Task A_certificate_that_is_not_good_connects_nobody(string authority, string subject, string use) =>
+    public async Task A_connection_with_an_invalid_certificate_fails(string authority, string subject, string use) =>
         await Assert.ThrowsAsync<HttpRequestException>(() => AskAsync(Make(authority, subject, use)));
 
     [Fact]
-    public async Task A_caller_can_not_have_the_silo_fetch_something_by_its_certificate()
+    public async Task A_client_certificate_cannot_make_the_silo_download_its_issuer()
     {
         using TcpListener silent = new(IPAddress.Loopback, 0);
         silent.Start();

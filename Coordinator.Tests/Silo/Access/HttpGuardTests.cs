@@ -25,7 +25,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [InlineData("silo.example")]
     [InlineData("Silo.Example:7400")]
     [InlineData("port.example:99")]
-    public async Task Its_own_names_are_served(string host) =>
+    public async Task Loopback_and_allowed_hosts_are_served(string host) =>
         Assert.Equal(HttpStatusCode.OK, (await GetAsync(host)).Status);
 
     [Theory]
@@ -39,17 +39,17 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [InlineData("")]
     [InlineData("a$b")]
     [InlineData("hhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhhh$h")]
-    public async Task An_unknown_host_is_refused(string host) => (await GetAsync(host)).AssertProblem(ErrorCode.ForbiddenHost);
+    public async Task An_unknown_host_is_rejected(string host) => (await GetAsync(host)).AssertProblem(ErrorCode.ForbiddenHost);
 
     [Theory]
-    [InlineData("1.0\r\n")] // HAProxy.
-    [InlineData("1.1\r\nHost: 10.0.0.1:7400\r\n")] // Load balancers of clouds.
+    [InlineData("1.0\r\n")] // As sent by HAProxy.
+    [InlineData("1.1\r\nHost: 10.0.0.1:7400\r\n")] // As sent by cloud load balancers.
     [InlineData("1.1\r\nHost: \r\n")]
-    public async Task Health_checks_need_not_know_its_name(string rest)
+    public async Task Health_checks_are_served_for_any_host(string rest)
     {
         foreach (string path in new[] { "/health/live", "/health/started", "/health/ready" })
             Assert.Equal(HttpStatusCode.OK, (await _silo.SendRawAsync($"GET {path} HTTP/{rest}Connection: close\r\n\r\n")).Status);
-        // The path as it was sent counts, and not what a server makes of it.
+        // The raw request path decides, not the path that the server has normalized.
         foreach (string path in new[] { "/v1/status", "/v1/config/health/ready", "/v1/config/../../health/ready", "/health/ready/../../v1/status" })
             (await _silo.SendRawAsync($"GET {path} HTTP/{rest}Connection: close\r\n\r\n")).AssertProblem(ErrorCode.ForbiddenHost);
     }
@@ -59,7 +59,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [InlineData("http://localhost:3000")]
     [InlineData("null")]
     [InlineData("")]
-    public async Task A_foreign_page_changes_nothing(string origin)
+    public async Task A_page_from_a_foreign_origin_cannot_make_changes(string origin)
     {
         foreach ((string method, string path) in new[] { ("POST", "/v1/sessions"), ("PUT", "/v1/config/k"), ("DELETE", "/v1/config/k") })
             (await SendFromAsync(method, path, origin)).AssertProblem(ErrorCode.ForbiddenOrigin);
@@ -68,14 +68,14 @@ public sealed class HttpGuardTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Its_own_page_and_an_allowed_one_may_call()
+    public async Task Pages_from_the_silos_own_origin_and_from_allowed_origins_can_make_changes()
     {
         foreach (string origin in new[] { $"http://127.0.0.1:{_silo.Address.Port}", "https://console.example" })
             Assert.Equal(HttpStatusCode.OK, (await SendFromAsync("PUT", "/v1/config/k", origin)).Status);
     }
 
     [Fact]
-    public async Task No_answer_lets_a_foreign_page_read_it() =>
+    public async Task No_response_allows_a_foreign_origin_to_read_it() =>
         Assert.DoesNotContain("Access-Control-Allow-Origin",
             (await SendFromAsync("GET", "/v1/status", "https://evil.example")).Headers.Keys);
 
@@ -84,7 +84,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [InlineData("PUT", "/v1/config/k", HttpStatusCode.OK)]
     [InlineData("GET", "/v1/nothing", HttpStatusCode.NotFound)]
     [InlineData("POST", "/v1/sessions", HttpStatusCode.BadRequest)]
-    public async Task An_allowed_page_may_read_every_answer_with_its_headers(string method, string path, HttpStatusCode status)
+    public async Task An_allowed_origin_can_read_every_response_and_its_headers(string method, string path, HttpStatusCode status)
     {
         HttpAnswer answer = await SendFromAsync(method, path, "https://console.example");
         Assert.Equal(status, answer.Status);
@@ -97,7 +97,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [Theory]
     [InlineData("*")]
     [InlineData("HTTPS://Console.Example:443/")]
-    public async Task Origins_that_are_allowed_in_other_words_may_read_too(string allowed)
+    public async Task An_origin_that_is_allowed_by_a_wildcard_or_another_spelling_can_read_responses(string allowed)
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.AllowedOrigins = [allowed]);
         Task<HttpAnswer> SendAsync(string method) => silo.SendAsync(method, "/v1/config", null, request =>
@@ -113,7 +113,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_browser_that_asks_first_is_told_what_an_allowed_page_may_send()
+    public async Task A_preflight_request_returns_the_methods_and_headers_that_an_allowed_origin_can_send()
     {
         Task<HttpAnswer> AskAsync(string origin) => _silo.SendAsync("OPTIONS", "/v1/config/k", null, request =>
         {
@@ -132,7 +132,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_foreign_page_opens_no_WebSocket()
+    public async Task A_page_from_a_foreign_origin_cannot_open_a_WebSocket()
     {
         WebSocketException refused = await Assert.ThrowsAsync<WebSocketException>(() =>
             _silo.OpenSocketAsync(options => options.SetRequestHeader("Origin", "https://evil.example")));

@@ -7,7 +7,7 @@ using Microsoft.IdentityModel.Tokens;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Callers with a token of an identity provider, whose keys are in a file.</summary>
+/// <summary>Tests callers with a token from an identity provider whose keys are in a file.</summary>
 public sealed class JwtTests : IAsyncLifetime, IDisposable
 {
     private const string Issuer = "https://issuer.example";
@@ -52,7 +52,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Where_the_provider_takes_requests_and_answers_nothing_all_callers_hear_so_soon()
+    public async Task All_callers_promptly_get_an_error_when_the_identity_provider_is_unresponsive()
     {
         using TcpListener silent = new(IPAddress.Loopback, 0);
         silent.Start();
@@ -63,7 +63,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
         });
         string token = Token();
 
-        // Each within the patience of the tests' own client, also those that come one after the other.
+        // Each request, including those of the second round, must complete within the test client's timeout.
         for (int round = 0; round < 2; round++)
         {
             HttpAnswer[] answers = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ =>
@@ -77,7 +77,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_token_gives_what_the_policy_gives_its_subject_and_groups()
+    public async Task A_token_has_the_permissions_of_its_subject_and_groups()
     {
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("shop/a", Token())).Status);
         Assert.Equal(HttpStatusCode.Forbidden, (await PutAsync("other/a", Token())).Status);
@@ -86,7 +86,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_token_that_is_not_meant_for_here_and_now_is_refused_with_the_reason()
+    public async Task An_invalid_token_is_rejected_with_the_reason()
     {
         using var other = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         DateTime now = DateTime.UtcNow;
@@ -104,7 +104,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Keys_are_read_anew_and_while_they_cannot_be_read_the_answer_says_so()
+    public async Task Keys_are_reloaded_and_the_response_reports_when_they_cannot_be_read()
     {
         using var next = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         WriteKeys(next);

@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Quotas and the audit log's stream, over HTTP and by the .NET client.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests quotas and the audit log stream over HTTP and through the .NET client.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 public sealed class QuotaHttpTests : IAsyncLifetime
 {
     private const string OperatorToken = "crd_operator-of-this-test";
@@ -35,7 +35,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_refusal_names_the_quota_and_says_whether_waiting_helps()
+    public async Task A_rejection_names_the_quota_and_indicates_whether_a_retry_can_succeed()
     {
         string session = await SessionAsync();
         await SendAsync("POST", "/v1/locks/a/acquire", _token, $$"""{"sessionId":"{{session}}"}""");
@@ -54,7 +54,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_operator_sees_what_all_have_and_everybody_what_he_has_himself()
+    public async Task The_operator_sees_all_quota_usage_and_other_callers_see_only_their_own()
     {
         await SessionAsync();
 
@@ -68,7 +68,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_policy_is_read_as_it_is_written()
+    public async Task A_policy_with_quotas_round_trips()
     {
         string read = (await SendAsync("GET", "/v1/access", OperatorToken)).Text;
 
@@ -80,7 +80,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_client_throws_what_it_may_not_have_and_does_not_ask_again()
+    public async Task The_client_throws_QuotaExceededException_and_does_not_retry()
     {
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
@@ -89,7 +89,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
             RequestTimeout = TimeSpan.FromMinutes(10),
         });
         await client.Configuration.PutAsync("shop/a", "1");
-        // The client keeps locks that it has released, for a while: that is nothing that a program should hear of.
+        // The client caches released locks for a while, which must not be visible to the application.
         foreach (string name in new[] { "c", "d", "e" })
             await (await client.Locks.AcquireAsync(name, TimeSpan.FromMinutes(1))).DisposeAsync();
         await using LockHandle held = await client.Locks.AcquireAsync("a", TimeSpan.FromMinutes(1));
@@ -103,7 +103,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silo_bounds_the_watches_of_an_identity_over_all_of_its_connections()
+    public async Task A_silo_limits_the_watches_of_an_identity_across_all_of_its_connections()
     {
         await using HttpMemoryGateway group = new();
         group.Querying = _ => Task.FromResult(new QueryAnswer
@@ -127,9 +127,9 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Before_all_groups_have_the_level_a_policy_with_quotas_is_refused_whoever_leads()
+    public async Task A_policy_with_quotas_is_rejected_until_all_groups_have_the_required_feature_level()
     {
-        // It says that it is at level 1.
+        // This gateway reports feature level 1.
         await using HttpMemoryGateway early = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(early);
 
@@ -140,7 +140,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_audit_log_is_a_stream_that_goes_on_after_the_last_record_that_was_read()
+    public async Task The_audit_log_stream_resumes_after_the_last_record_that_was_read()
     {
         await SendAsync("PUT", "/v1/config/a", _token, "1");
         _silo.Client.DefaultRequestHeaders.TryAddWithoutValidation("Authorization", $"Bearer {OperatorToken}");

@@ -6,13 +6,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>One who asks much leaves the others their time.</summary>
+/// <summary>Tests that the request rate limit of one caller protects the other callers.</summary>
 public sealed class RequestQuotaTests
 {
     private const int PerSecond = 20;
 
     [Fact]
-    public async Task Whoever_asks_more_than_his_quota_is_refused_and_nobody_else_is()
+    public async Task A_caller_that_exceeds_its_request_quota_is_rejected_and_other_callers_are_not()
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(PerSecond);
@@ -27,14 +27,14 @@ public sealed class RequestQuotaTests
         Assert.All(answers.Take(PerSecond), answer => Assert.Equal(ErrorCode.KeyNotFound, answer.Error));
         Assert.Equal(ErrorCode.KeyNotFound, (await AskAsync(gateway, modest)).Error);
 
-        // Filled again after a while.
+        // The token bucket refills after a while.
         using CancellationTokenSource patience = new(TimeSpan.FromSeconds(30));
         while ((await AskAsync(gateway, greedy)).Error == ErrorCode.Overloaded)
             await Task.Delay(50, patience.Token);
     }
 
     [Fact]
-    public void Whatever_the_quota_is_as_much_comes_in_a_second_in_steps_of_a_tenth_or_so()
+    public void Every_quota_is_replenished_fully_each_second_in_steps_of_about_a_tenth()
     {
         foreach (int perSecond in Enumerable.Range(1, 1000))
         {
@@ -45,7 +45,7 @@ public sealed class RequestQuotaTests
     }
 
     [Fact]
-    public async Task What_gives_something_back_is_never_refused_by_it()
+    public async Task A_release_is_never_rejected_by_the_request_quota()
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(1);
@@ -61,7 +61,7 @@ public sealed class RequestQuotaTests
     }
 
     [Fact]
-    public async Task Over_HTTP_the_refusal_says_when_to_try_again()
+    public async Task An_HTTP_rejection_includes_Retry_After()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.RequestsPerSecondMax = 1);
         HttpAnswer answer;

@@ -9,14 +9,14 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Values that only whoever may read them ever sees.</summary>
+/// <summary>Tests secret values, which are visible only to callers that are allowed to read them.</summary>
 public sealed class SecretValueTests
 {
     private static readonly ReadOnlyMemory<byte> Key = new byte[32];
     private static readonly ReadOnlyMemory<byte> OtherKey = Enumerable.Range(0, 32).Select(i => (byte)i).ToArray();
 
     [Fact]
-    public async Task A_secret_is_kept_encrypted_and_read_as_it_was_put()
+    public async Task A_secret_is_stored_encrypted_and_read_back_unchanged()
     {
         await using StateGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
@@ -34,7 +34,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public async Task A_silo_without_the_key_says_so_instead_of_answering_something_else()
+    public async Task A_silo_with_the_wrong_key_returns_an_error_instead_of_a_wrong_value()
     {
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
@@ -50,7 +50,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public async Task Another_key_encrypts_from_the_moment_that_the_options_have_it()
+    public async Task A_new_key_is_used_for_encryption_as_soon_as_the_options_contain_it()
     {
         await using StateGateway group = new();
         HttpInterfaceOptions? options = null;
@@ -67,12 +67,12 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public async Task A_silo_that_has_no_key_neither_keeps_a_secret_as_it_is_nor_gives_out_the_encrypted_one()
+    public async Task A_silo_without_a_key_neither_stores_a_secret_as_plaintext_nor_returns_ciphertext()
     {
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group);
-        // As long as no silo has a key, all is kept as it is.
+        // While no silo has a key, all values are stored unencrypted.
         Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/secrets/early", "visible")).Status);
         Assert.Equal("visible", (await other.SendAsync("GET", "/v1/config/secrets/early")).Text);
 
@@ -82,7 +82,7 @@ public sealed class SecretValueTests
         Assert.Contains("visible", list, StringComparison.Ordinal);
         Assert.Contains("\"secret\":true", list, StringComparison.Ordinal);
 
-        // Known to be elsewhere: the .NET client goes there.
+        // Another silo is known to have the key, so this error makes the .NET client switch silos.
         group.SecretKeys = () => [new SiloSecretKey("first", new SecretKey(Key.Span).Id)];
         (await other.SendAsync("GET", "/v1/config/secrets/password")).AssertProblem(ErrorCode.StorageUnavailable);
         HttpAnswer refused = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
@@ -93,7 +93,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public async Task A_secret_that_cannot_be_read_leaves_listings_alone_that_do_not_show_it()
+    public async Task An_unreadable_secret_does_not_fail_listings_that_do_not_reveal_it()
     {
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
@@ -112,7 +112,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void A_value_is_readable_under_its_name_alone_and_a_repeat_gives_the_same_bytes()
+    public void A_value_decrypts_only_under_its_own_name_and_a_repeated_request_gives_the_same_bytes()
     {
         SecretKey key = new(Key.Span);
         byte[] value = Encoding.UTF8.GetBytes("hunter2");
@@ -127,7 +127,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void In_transactions_secrets_are_encrypted_and_revealed_and_cannot_be_compared()
+    public void Secrets_in_transactions_are_encrypted_and_decrypted_but_cannot_be_compared()
     {
         SecretValues secrets = new(() => [new SecretKey(Key.Span)], ["secrets/"], () => []);
         PutConfig put = new() { Key = "secrets/a", Value = ByteString.CopyFromUtf8("hunter2") };
@@ -153,7 +153,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void A_key_file_is_read_as_people_save_it_and_its_faults_are_named_without_its_text()
+    public void A_key_file_is_read_in_common_encodings_and_errors_do_not_reveal_its_content()
     {
         string file = Path.GetTempFileName();
         try

@@ -21,7 +21,7 @@ public sealed class BackupFolderTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void The_newest_stay_and_nothing_that_is_no_backup_is_touched()
+    public void Cleanup_keeps_the_newest_backups_and_ignores_folders_that_are_not_backups()
     {
         Assert.Null(_backups.Latest());
         string[] made = [Make(-3), Make(-2), Make(-1)];
@@ -36,7 +36,7 @@ public sealed class BackupFolderTests : IDisposable
     }
 
     [Fact]
-    public void Backups_of_another_cluster_neither_count_nor_go()
+    public void Backups_of_another_cluster_are_neither_counted_nor_deleted()
     {
         string[] others = [Make(-9, Guid.NewGuid()), Make(0, Guid.NewGuid())];
         Assert.Null(_backups.Latest());
@@ -48,7 +48,7 @@ public sealed class BackupFolderTests : IDisposable
     }
 
     [Fact]
-    public void Backups_from_a_future_that_was_none_go_before_those_of_today()
+    public void Backups_dated_in_the_future_are_deleted_before_current_ones()
     {
         string yesterday = Make(-1), today = Make(0), wrong = Make(300);
         Assert.Equal(_time.GetUtcNow(), _backups.Latest());
@@ -58,7 +58,7 @@ public sealed class BackupFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task One_that_is_being_deleted_has_no_name_of_a_whole_one()
+    public async Task A_backup_is_renamed_to_partial_before_it_is_deleted()
     {
         string old = Make(-3);
         Make(-2);
@@ -73,7 +73,7 @@ public sealed class BackupFolderTests : IDisposable
     }
 
     [Fact]
-    public void A_name_is_the_same_whatever_the_machines_time_zone_and_language()
+    public void A_backup_name_does_not_depend_on_the_time_zone_or_culture()
     {
         Assert.Equal("2026-12-20T03-04-05Z", Path.GetFileName(
             _backups.PathOf(DateTimeOffset.Parse("2026-12-20T05:04:05+02:00", CultureInfo.InvariantCulture))));

@@ -10,7 +10,7 @@ using Coordinator.Tests.Peers;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Time stands still, so each schedule looks once.</summary>
+/// <summary>Tests scheduled backups. The clock is stopped, so each schedule checks only once.</summary>
 public sealed class BackupScheduleTests : IDisposable
 {
     private const int Made = 1050;
@@ -23,7 +23,7 @@ public sealed class BackupScheduleTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_group_that_the_silo_has_no_peer_of_is_fetched_from_one_that_has()
+    public async Task A_group_without_a_local_peer_is_fetched_from_a_silo_that_has_one()
     {
         await using HttpTestSilo other = await HttpTestSilo.StartAsync([new HttpMemoryGateway(), new HttpMemoryGateway(1)]);
         other.GroupAt(1).Saving = Whole;
@@ -43,7 +43,7 @@ public sealed class BackupScheduleTests : IDisposable
     }
 
     [Fact]
-    public async Task One_that_fails_leaves_nothing_and_deletes_nothing()
+    public async Task A_failed_backup_leaves_no_files_and_deletes_no_older_backup()
     {
         string old = await MakeAsync("2020-01-01T00-00-00Z");
         HttpMemoryGateway broken = new(1) { Saving = () => new SavedGroup(ErrorCode.NoQuorum, "Nobody leads.", null) };
@@ -56,7 +56,7 @@ public sealed class BackupScheduleTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_is_not_the_one_to_make_them_knows_how_old_they_are()
+    public async Task A_silo_that_does_not_create_backups_still_reports_their_age()
     {
         _time.Pass(TimeSpan.FromDays(3));
         await MakeAsync("2024-10-05T00-00-00Z");
@@ -72,7 +72,7 @@ public sealed class BackupScheduleTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stop_does_not_wait_for_one_that_takes_long()
+    public async Task Stopping_does_not_wait_for_a_slow_backup()
     {
         using ManualResetEventSlim begun = new(), go = new();
         HttpMemoryGateway large = new()

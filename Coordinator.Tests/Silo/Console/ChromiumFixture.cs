@@ -2,8 +2,8 @@ using Microsoft.Playwright;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>One browser for all tests of a class; each has windows of its own, which share nothing.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of them.")]
+/// <summary>One browser for all tests of a class. Each test gets its own isolated pages.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the fields.")]
 public sealed class ChromiumFixture : IAsyncLifetime
 {
     private const int PatienceMs = 30_000;
@@ -20,7 +20,7 @@ public sealed class ChromiumFixture : IAsyncLifetime
         _browser = await _playwright.Chromium.LaunchAsync(new BrowserTypeLaunchOptions
         {
             ExecutablePath = program,
-            // Chromium refuses to start as root with its sandbox.
+            // Chromium does not start as root with its sandbox enabled.
             Args = Environment.IsPrivilegedProcess ? ["--no-sandbox"] : [],
         });
     }

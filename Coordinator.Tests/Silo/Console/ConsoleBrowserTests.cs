@@ -5,8 +5,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What a user does in the console, in a real browser.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests user workflows in the console with a real browser.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -26,7 +26,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task One_Enter_leads_to_who_holds_it_and_who_is_behind_that()
+    public async Task A_search_leads_directly_to_the_holder_and_the_root_cause_of_the_wait()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
@@ -46,7 +46,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_forced_release_says_who_loses_what_and_gives_it_to_the_next()
+    public async Task A_forced_release_names_the_affected_holder_and_grants_the_lock_to_the_next_waiter()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
@@ -64,7 +64,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Who_was_granted_it_together_is_named_together_before_all_lose_it()
+    public async Task Holders_that_share_a_token_are_listed_together_before_all_of_them_are_released()
     {
         long writer = await CreateAsync("writer");
         await AcquireAsync(writer, "report", "");
@@ -89,7 +89,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Of_two_editors_the_slower_one_overwrites_nothing_unseen()
+    public async Task A_concurrent_edit_shows_the_conflict_before_overwriting()
     {
         await PutAsync("app/colour", "green");
         IPage slow = await chromium.OpenAsync(new Uri(_silo.Address, "#/key/app%2Fcolour"));
@@ -130,7 +130,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task With_rights_it_asks_for_a_token_and_offers_what_that_may()
+    public async Task With_an_access_policy_the_console_requests_a_token_and_enables_only_permitted_actions()
     {
         await HoldAsync();
         await SendAsOperatorAsync("PUT", "/v1/access", """
@@ -151,7 +151,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task What_no_token_has_in_it_is_told_at_once_and_keeps_nobody_out()
+    public async Task An_invalid_character_in_a_token_is_reported_immediately_and_does_not_lock_the_user_out()
     {
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));
         await page.GetByLabel("Access token").FillAsync("crd_abc…");
@@ -166,7 +166,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Only_who_waits_for_each_other_is_a_circle_and_that_may_be_a_deadlock()
+    public async Task Only_sessions_that_wait_for_each_other_are_shown_as_a_possible_deadlock()
     {
         long first = await CreateAsync("reader-1"), second = await CreateAsync("reader-2");
         foreach (long reader in new[] { first, second })
@@ -184,7 +184,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_search_shows_all_that_it_finds_and_what_is_new_when_it_is_made_again()
+    public async Task A_search_shows_all_matches_and_includes_new_ones_when_repeated()
     {
         await AcquireAsync(await CreateAsync("mail-7"), "orders/1", "");
         long other = await CreateAsync("worker-2");
@@ -204,7 +204,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task What_was_sent_cannot_be_cancelled_and_without_an_answer_may_be_done()
+    public async Task A_sent_action_cannot_be_canceled_and_reports_an_unknown_outcome_without_a_response()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
@@ -228,7 +228,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Once_the_silo_knows_what_somebody_may_do_he_sees_all_of_that()
+    public async Task The_console_shows_all_permitted_data_once_the_silo_can_report_the_permissions()
     {
         long session = await CreateAsync("worker-1");
         for (int i = 0; i < 100; i++)
@@ -258,7 +258,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task The_keyboard_alone_is_enough()
+    public async Task The_console_can_be_operated_with_the_keyboard_alone()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
@@ -277,7 +277,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Arrow_keys_lead_into_a_list_and_through_it_without_a_tab_before()
+    public async Task Arrow_keys_enter_and_navigate_a_list_without_pressing_Tab_first()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held"));
@@ -292,7 +292,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_question_ends_with_the_page_that_it_was_asked_on()
+    public async Task A_dialog_closes_when_the_user_navigates_to_another_page()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held"));
@@ -305,7 +305,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Sessions_are_filtered_by_what_is_known_of_them()
+    public async Task Sessions_can_be_filtered_by_their_details()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/sessions"));
@@ -319,7 +319,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_filter_keeps_the_space_before_the_next_word()
+    public async Task A_filter_field_keeps_a_trailing_space_while_the_user_types()
     {
         long session = await CreateAsync("worker-1");
         foreach (string name in new[] { "nightly run", "stock" })
@@ -341,7 +341,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Whatever_waits_for_whatever_no_two_nodes_of_the_picture_overlap()
+    public async Task Nodes_of_the_wait_graph_never_overlap_for_random_graphs()
     {
         IPage page = await chromium.OpenAsync(_silo.Address);
         string overlaps = await page.EvaluateAsync<string>("""
@@ -383,10 +383,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             if (await page.EvaluateAsync<string>("() => document.activeElement.textContent") == button)
                 return;
         }
-        Assert.Fail($"No number of tabs leads to \"{button}\".");
+        Assert.Fail($"The button \"{button}\" cannot be reached with the Tab key.");
     }
 
-    /// <summary>api-1 waits for worker-2, and that for worker-1.</summary>
+    /// <summary>Creates a chain in which api-1 waits for worker-2, which waits for worker-1.</summary>
     private async Task HoldAsync()
     {
         long first = await CreateAsync("worker-1"), second = await CreateAsync("worker-2"), third = await CreateAsync("api-1");
@@ -413,7 +413,9 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(value), ContentType = "text/plain" },
     });
 
-    /// <summary>As an operator: what strangers have ends when rights are switched on.</summary>
+    /// <summary>
+    /// Executes a command as an operator, because anonymous sessions end when access control is enabled.
+    /// </summary>
     private async Task<CommandResult> ExecuteAsync(Command command)
     {
         command.Identity = new Identity { Name = "operator", Operator = true };

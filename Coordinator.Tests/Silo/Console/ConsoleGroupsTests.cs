@@ -7,13 +7,13 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What the console asks of several groups, by what the silo knows of each.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests which groups the console queries, depending on what the silo knows about each.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {
-    /// <summary>The groups that a page has asked for what is held; "": all.</summary>
+    /// <summary>The groups whose grants the page has queried. An empty string means all groups.</summary>
     private readonly ConcurrentQueue<string> _asked = [];
 
     private HttpTestSilo _silo = null!;
@@ -31,7 +31,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [ChromiumFact]
-    public async Task Sessions_are_those_of_groups_too_that_the_silo_has_no_peer_of()
+    public async Task The_sessions_page_includes_groups_without_a_peer_on_this_silo()
     {
         IPage page = await OpenAsync([Resting(0), Elsewhere(1), InUse(2)]);
         await page.EvaluateAsync("() => { location.hash = '#/sessions'; }");
@@ -45,7 +45,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
-    public async Task The_overview_asks_no_group_that_may_rest()
+    public async Task The_overview_does_not_query_groups_that_might_be_idle()
     {
         IPage page = await OpenAsync([Resting(0), InUse(1), Elsewhere(2)]);
         await Expect(page.Locator("main")).ToContainTextAsync("Nobody waits for anything.");
@@ -53,7 +53,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
-    public async Task Many_groups_are_asked_who_waits_only_when_somebody_wants_to_know()
+    public async Task With_many_groups_waiters_are_queried_only_on_request()
     {
         IPage page = await OpenAsync([.. Enumerable.Range(0, 33).Select(InUse)]);
         await Expect(page.Locator("main")).ToContainTextAsync("Many groups are in use");
@@ -64,21 +64,21 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
-    public async Task Groups_of_a_single_peer_are_not_said_to_go_on_without_it()
+    public async Task The_overview_warns_that_single_peer_groups_tolerate_no_failure()
     {
         IPage page = await OpenAsync([.. Enumerable.Range(0, 2).Select(group => Group(group, new { peer = 1, state = "leader" }, voters: 1))]);
         await Expect(page.Locator(".verdict")).ToContainTextAsync("One with a single peer stands still if that fails");
     }
 
     [ChromiumFact]
-    public async Task A_peer_is_added_on_a_silo_that_has_none()
+    public async Task Adding_a_peer_suggests_a_silo_without_a_peer_of_the_group()
     {
         IPage page = await OpenAsync([Group(0, new { peer = 4, state = "learner", silo = "silo-1" })], ["silo-1", "silo-2"]);
         await AddPeerAsync(page, "Silo", ["silo-2"], "silo-2");
     }
 
     [ChromiumFact]
-    public async Task In_the_Orleans_host_a_peer_is_added_in_a_database_that_has_none()
+    public async Task Adding_a_peer_in_the_Orleans_host_suggests_a_database_without_a_peer_of_the_group()
     {
         object other = Group(1, new { peer = 1, state = "leader", silo = "shop-1", database = "b" });
         IPage page = await OpenAsync([Group(0, new { peer = 4, state = "learner", silo = "shop-2", database = "a" }), other], ["shop-1", "shop-2"]);
@@ -87,7 +87,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
-    public async Task Where_all_peers_are_in_one_database_nobody_has_to_say_where()
+    public async Task Adding_a_peer_asks_for_no_location_if_all_peers_share_one_database()
     {
         IPage page = await OpenAsync([Group(0, new { peer = 4, state = "learner", silo = "shop-2", database = "peer 4" })], ["shop-1", "shop-2"]);
         await AddPeerAsync(page, null, [], "");
@@ -129,7 +129,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
         peers = new[] { peer },
     };
 
-    /// <summary>Opens the overview of a silo that says this of its groups, and lists these silos.</summary>
+    /// <summary>Opens the overview of a silo whose status reports the given groups and silos.</summary>
     private async Task<IPage> OpenAsync(object[] groups, string[]? silos = null)
     {
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));

@@ -5,8 +5,10 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What an operator asks after the night: who held it, what has changed. And the rights of those who ask.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>
+/// Tests the history views, which show past holders and changes, and the permissions that they require.
+/// </summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -27,7 +29,7 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Who_held_a_lock_and_what_was_changed_is_told_with_times_and_their_zone()
+    public async Task Past_holders_and_changes_are_shown_with_their_times_and_time_zone()
     {
         await HoldAndForceAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
@@ -58,7 +60,7 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_folder_is_rolled_back_to_what_it_was_at_a_time()
+    public async Task A_folder_can_be_rolled_back_to_its_state_at_a_given_time()
     {
         await PutAsync("blue", hoursAgo: 5);
         await PutAsync("red", hoursAgo: 1);
@@ -77,7 +79,7 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task The_policy_and_tokens_are_changed_here_and_who_may_only_look_and_force_reads_the_log()
+    public async Task An_operator_can_edit_the_policy_and_tokens_and_a_user_with_observe_and_force_can_read_the_log()
     {
         await HoldAndForceAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));
@@ -112,7 +114,7 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(page.Locator("main")).ToContainTextAsync("There are none.");
     }
 
-    /// <summary>From three hours ago until two hours ago.</summary>
+    /// <summary>Creates a lock that was acquired three hours ago and released by force two hours ago.</summary>
     private async Task HoldAndForceAsync()
     {
         long session = (await ExecuteAsync(new Command { CreateSession = new CreateSession { TtlUs = 3_600_000_000, Metadata = "worker-3" } }, 3)).SessionId;

@@ -6,8 +6,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What the console shows of scheduled jobs, and lets people do with them.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests how the console shows and controls scheduled jobs.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -28,7 +28,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         _silo = await HttpTestSilo.StartAsync(_group, options => options.OperatorToken = OperatorToken);
         _jobs = new JobGroup(_group.Log);
         _instance = _group.Log.Create(ttl: 24 * Hour, metadata: "shop-7f9c/worker-1");
-        // The page tells what is left to the minute: the silo's start doesn't count.
+        // The page shows the remaining time to the minute, so read the clock after the silo has started.
         _now = DateTimeOffset.UtcNow;
     }
 
@@ -39,7 +39,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
-    public async Task Each_job_has_its_next_run_and_how_the_last_ones_ended()
+    public async Task Each_job_shows_its_next_run_and_the_outcomes_of_its_recent_runs()
     {
         Schedule(Billing, "0 2 * * * Europe/Berlin", TimeSpan.FromHours(5));
         Run(Billing, hoursAgo: 30, RunOutcome.Succeeded);
@@ -57,7 +57,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
-    public async Task A_run_that_is_going_on_leads_to_who_holds_its_lock()
+    public async Task A_run_in_progress_links_to_the_holder_of_its_lock()
     {
         Schedule(Billing, "@daily", TimeSpan.FromHours(5));
         Start(Billing, hoursAgo: 1);
@@ -68,7 +68,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
-    public async Task A_job_is_run_paused_resumed_and_removed_when_no_instance_has_it()
+    public async Task A_job_can_be_run_paused_resumed_and_removed_once_no_instance_registers_it()
     {
         Schedule(Billing, "@daily", TimeSpan.FromHours(5));
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
@@ -87,7 +87,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
-    public async Task Who_may_only_look_at_jobs_is_offered_nothing_else()
+    public async Task Job_actions_are_enabled_only_for_users_with_the_required_permission()
     {
         await SendAsOperatorAsync("PUT", "/v1/access", """
             {"roles":[{"name":"viewer","grants":[{"permissions":["observe"],"prefix":"billing/"}]},{"name":"worker","grants":[{"permissions":["hold"],"prefix":"billing/"}]}],

@@ -5,8 +5,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What becomes of keys and their values when somebody changes them in the console.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests editing keys and their values in the console.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -23,7 +23,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_key_that_was_made_anew_is_neither_overwritten_nor_deleted_unseen()
+    public async Task A_recreated_key_is_neither_overwritten_nor_deleted_without_a_conflict()
     {
         await PutAsync("app/size", "10");
         IPage page = await OpenAsync("app/size");
@@ -44,7 +44,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task Broken_JSON_is_refused_with_its_line_and_what_only_looks_like_it_is_stored_by_who_says_so()
+    public async Task Invalid_JSON_is_rejected_with_its_line_number_unless_the_user_confirms_it_is_not_JSON()
     {
         await PutAsync("app/limits", """{"Max":20}""");
         IPage page = await OpenAsync("app/limits");
@@ -70,7 +70,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task Earlier_values_are_read_when_somebody_asks_for_them_and_each_once()
+    public async Task Earlier_values_are_read_only_on_request_and_only_once()
     {
         for (int i = 1; i <= 3; i++)
             await PutAsync("app/size", $"{i}0");
@@ -91,7 +91,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task The_editor_says_what_ends_with_a_session_and_leaves_alone_what_it_cannot_show()
+    public async Task The_editor_warns_about_session_bound_keys_and_does_not_edit_binary_values()
     {
         await PutAsync("nodes/7", "10.0.0.7\r\n10.0.0.8\r\n", $"?sessionId={await _silo.CreateSessionAsync()}&bindSession=true");
         IPage page = await OpenAsync("nodes/7");
@@ -116,9 +116,9 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_roll_back_is_offered_for_what_it_changes_however_many_keys_there_are()
+    public async Task A_rollback_is_offered_with_its_changes_regardless_of_the_number_of_keys()
     {
-        // A page of a listing has one of these, as two are over 1 MiB.
+        // A listing page holds only one of these values, because two exceed 1 MiB.
         string large = new('x', 600_000);
         for (int i = 1; i <= 3; i++)
             await PutAsync($"logs/{i:00}", large);
@@ -150,7 +150,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_roll_back_undoes_nothing_that_was_not_shown()
+    public async Task A_rollback_reverts_only_the_changes_that_were_shown()
     {
         long revision = await PutAsync("app/size", "10");
         await PutAsync("app/size", "11");
@@ -169,7 +169,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task What_was_typed_is_there_again_until_it_is_stored()
+    public async Task An_unsaved_draft_is_restored_until_it_is_saved()
     {
         await PutAsync("app/size", "10");
         IPage page = await OpenAsync("app/size");
@@ -210,7 +210,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
 
     private async Task<string> GetAsync(string key) => (await _silo.SendAsync("GET", $"/v1/config/{key}")).Text;
 
-    /// <summary>It is at version 1 again then.</summary>
+    /// <summary>Deletes and recreates a key, which resets it to version 1.</summary>
     private async Task MakeAnewAsync(string key, string value)
     {
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("DELETE", $"/v1/config/{key}")).Status);
@@ -219,7 +219,8 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
 
     private Task<long> PutAsync(string key, string value, string query = "") => PutAsync(key, Encoding.UTF8.GetBytes(value), query);
 
-    /// <returns>The revision that it is.</returns>
+    /// <summary>Writes a key.</summary>
+    /// <returns>The revision of the write.</returns>
     private async Task<long> PutAsync(string key, byte[] value, string query = "")
     {
         HttpAnswer answer = await _silo.SendAsync("PUT", $"/v1/config/{key}{query}", change: request =>

@@ -5,8 +5,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>How the console keeps a page up to date, and what that costs the silo.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests how the console keeps a page up to date, and the load that this puts on the silo.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -24,7 +24,7 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [ChromiumFact]
-    public async Task Whoever_leaves_the_page_for_a_moment_is_told_of_changes_again()
+    public async Task A_page_that_was_briefly_hidden_resumes_watching_for_changes()
     {
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/key/app%2Fcolour"));
         await UntilAsync(() => _watches.Open == 1);
@@ -34,7 +34,7 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
-    public async Task A_key_that_changes_all_the_time_is_read_twice_a_second_at_most()
+    public async Task A_key_that_changes_constantly_is_read_at_most_twice_a_second()
     {
         const int Reads = 6;
         Assert.Null((await _silo.SendAsync("PUT", "/v1/config/app/colour", "1")).Code);
@@ -48,12 +48,12 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
             _watches.Write(ScriptedWatches.Page(revision + 1, ScriptedWatches.Put("app/colour", revision)));
             return _group.Asked.Count(query => query.QueryCase == Query.QueryOneofCase.GetConfig) >= Reads;
         });
-        // A timer of the browser may be a little early by this clock.
+        // A browser timer can fire slightly early according to this clock.
         Assert.True(Stopwatch.GetElapsedTime(began) > (Reads - 1) * TimeSpan.FromMilliseconds(490));
     }
 
     [ChromiumFact]
-    public async Task What_was_read_before_a_sleep_is_not_live()
+    public async Task Data_that_was_read_before_a_system_sleep_is_not_shown_as_live()
     {
         IPage page = await chromium.OpenAsync(_silo.Address);
         await page.Clock.InstallAsync();
@@ -67,7 +67,7 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
         await Expect(status).ToContainTextAsync("Not live for 1 h");
     }
 
-    /// <summary>As if another tab came before this one, or went.</summary>
+    /// <summary>Simulates switching to another browser tab or back.</summary>
     private static async Task HideAsync(IPage page, bool isHidden) => await page.EvaluateAsync("""
         isHidden => {
           Object.defineProperty(document, 'hidden', { configurable: true, value: isHidden });

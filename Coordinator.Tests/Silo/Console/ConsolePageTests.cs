@@ -9,14 +9,14 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>How the console's page and files are served.</summary>
+/// <summary>Tests how the console's page and files are served.</summary>
 public sealed partial class ConsolePageTests
 {
     private static readonly Action<HttpRequestMessage> AsBrowser =
         request => request.Headers.TryAddWithoutValidation("Accept", "text/html,application/xhtml+xml,*/*;q=0.8");
 
     [Fact]
-    public async Task A_browser_gets_the_page_and_programs_what_they_always_got()
+    public async Task A_browser_gets_the_console_page_and_other_clients_get_the_API_response()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.RequireAuthentication = true);
         HttpAnswer page = await silo.SendAsync("GET", "/", change: AsBrowser);
@@ -41,7 +41,7 @@ public sealed partial class ConsolePageTests
     }
 
     [Fact]
-    public async Task Each_file_that_the_page_names_is_there_and_may_be_kept_as_long_as_it_is_of_this_version()
+    public async Task Each_file_that_the_page_references_is_served_and_cacheable_for_this_version()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         string page = (await silo.SendAsync("GET", "/", change: AsBrowser)).Text;
@@ -60,7 +60,7 @@ public sealed partial class ConsolePageTests
     }
 
     [Fact]
-    public async Task It_works_below_a_path_that_an_application_maps_it_to()
+    public async Task The_console_works_under_a_path_that_an_application_maps_it_to()
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();

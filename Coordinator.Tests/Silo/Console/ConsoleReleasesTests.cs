@@ -5,13 +5,13 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What the console shows of settings that are out for some instances, and its button that drops them.</summary>
+/// <summary>Tests how the console shows and drops rollouts that are active for some instances.</summary>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup group) : IClassFixture<ChromiumFixture>, IClassFixture<ServedGroup>
 {
     [ChromiumFact]
-    public async Task What_is_out_is_shown_with_how_it_goes_and_dropped_with_a_button()
+    public async Task An_active_rollout_is_shown_with_its_status_and_can_be_dropped_with_a_button()
     {
         await group.Client.Configuration.PutAsync("shop/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shop", group.Address, "canary");

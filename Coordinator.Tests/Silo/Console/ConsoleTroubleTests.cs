@@ -6,8 +6,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What the console says when something is wrong, of a silo that says what a test wants it to.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests how the console reports problems, using a silo with scripted responses.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -21,12 +21,12 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     [ChromiumTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task When_the_silo_dies_nothing_is_green_and_the_page_leads_to_the_others(bool isMute)
+    public async Task When_the_silo_fails_the_page_shows_no_healthy_status_and_links_to_the_other_silos(bool isMute)
     {
         IPage page = await OpenAsync("#/");
         ILocator verdict = page.Locator(".verdict");
         await Expect(verdict).ToContainTextAsync("All is well");
-        // A dead process refuses connections; of a dead machine nothing comes.
+        // A dead process rejects connections, whereas a dead machine does not respond at all.
         await page.RouteAsync("**/v1/**", route => isMute ? Task.CompletedTask : route.AbortAsync());
 
         await Expect(verdict).ToHaveClassAsync(Unknown());
@@ -41,7 +41,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     }
 
     [ChromiumFact]
-    public async Task A_deadlock_and_a_very_long_wait_are_on_the_overview_which_is_not_green()
+    public async Task A_deadlock_and_a_very_long_wait_appear_as_warnings_on_the_overview()
     {
         object[] held = [Held("stock", "1", waits: "2", seconds: 30), Held("orders/42", "2", waits: "1", seconds: 20), Held("report", "3", waits: "4", seconds: 4000)];
         IPage page = await OpenAsync("#/", held: held);
@@ -51,7 +51,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     }
 
     [ChromiumFact]
-    public async Task Who_leads_one_thing_and_would_lead_the_others_is_in_no_deadlock()
+    public async Task Leaders_that_campaign_for_each_others_elections_are_not_shown_as_deadlocked()
     {
         object[] held =
         [
@@ -64,7 +64,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     }
 
     [ChromiumFact]
-    public async Task What_any_silo_warns_of_and_which_program_it_runs_is_on_the_overview_of_each()
+    public async Task The_overview_shows_the_warnings_and_versions_of_all_silos()
     {
         IPage page = await OpenAsync("#/", warning: new { code = "DiskNearlyFull", detail = "1 GiB is free." });
         await Expect(page.Locator(".verdict")).ToHaveClassAsync(Warn());
@@ -74,7 +74,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     }
 
     [ChromiumFact]
-    public async Task A_lost_peer_is_replaced_where_it_was()
+    public async Task A_lost_peer_is_replaced_on_the_same_silo_by_default()
     {
         IPage page = await OpenAsync("#/group/0", peer2: "lost");
         ILocator row = page.GetByRole(AriaRole.Row).Filter(new() { HasText = "Peer 2" });
@@ -89,7 +89,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     }
 
     [ChromiumFact]
-    public async Task However_long_a_name_is_the_page_keeps_its_shape()
+    public async Task Very_long_names_do_not_break_the_page_layout()
     {
         string name = string.Concat(Enumerable.Repeat("tenant", 100));
         foreach (int width in new[] { 1280, 390 })
@@ -110,7 +110,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     [InlineData(1280)]
     [InlineData(700)]
     [InlineData(390)]
-    public async Task The_end_of_the_picture_is_in_sight_where_the_culprit_stands(int width)
+    public async Task The_root_cause_at_the_end_of_the_wait_graph_is_visible(int width)
     {
         object[] held = [.. Enumerable.Range(1, 6).Select(i => Held($"a lock with a rather long name {i}", $"{i}", waits: $"{i + 1}", seconds: 10))];
         IPage page = await OpenAsync("#/waits", held: held);
@@ -141,7 +141,9 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         return page;
     }
 
-    /// <summary>Silos a and b, of which a is asked, with a peer of the one group each.</summary>
+    /// <summary>
+    /// Serves the status of silos a and b, which each have a peer of the only group. The page is connected to a.
+    /// </summary>
     private static async Task ServeAsync(IPage page, object[]? held = null, object? warning = null, string peer2 = "follower")
     {
         var group = new

@@ -17,7 +17,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Certificates as people have them, made by the program's own command, and what clients make of them.</summary>
+/// <summary>Tests the certificates created by the <c>certificates</c> command and how clients validate them.</summary>
 public sealed class CertificateTests : IDisposable
 {
     private const int CertificateRefused = 1013;
@@ -31,7 +31,7 @@ public sealed class CertificateTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Clients_that_trust_the_authority_are_served_and_a_renewed_certificate_is_shown_without_a_restart()
+    public async Task Clients_that_trust_the_CA_are_served_and_a_renewed_certificate_is_used_without_a_restart()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -47,7 +47,7 @@ public sealed class CertificateTests : IDisposable
         using HttpClient later = ClientOf(new CoordinatorClientOptions { CertificateAuthority = Authority }, server);
         Assert.Equal("{\"status\":\"live\"}\n", await later.GetStringAsync("/health/live"));
 
-        // Half a file changes nothing.
+        // A partially written file is ignored.
         string second = await FingerprintAsync(server);
         File.WriteAllText(Silo, File.ReadAllText(Silo)[..200]);
         await Task.Delay(TimeSpan.FromSeconds(1.2));
@@ -55,7 +55,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_certificate_that_Kubernetes_renews_is_shown_though_its_files_stay_as_old_as_they_are()
+    public void A_certificate_renewed_by_Kubernetes_is_used_although_the_file_timestamps_do_not_change()
     {
         MountedSecret mounted = new(Path.Combine(_folder, "mounted"));
         using SignedCertificate authority = SignedCertificate.Root();
@@ -66,7 +66,7 @@ public sealed class CertificateTests : IDisposable
         using EventLog log = new(events);
         ServerCertificate certificate = new(new CertificateOptions(mounted.PathOf("tls.crt"), mounted.PathOf("tls.key"), null), log, time);
 
-        // The folder is exchanged after its first file was read.
+        // Simulate the folder being swapped after its first file was read.
         mounted.Renew(("tls.crt", second.Pem), ("tls.key", first.KeyPem));
         time.Pass(TimeSpan.FromSeconds(1));
         Assert.Equal(first.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
@@ -83,7 +83,7 @@ public sealed class CertificateTests : IDisposable
         }
         Assert.Equal(1, events[CertificateRefused]);
 
-        // The same once more, after it was mended.
+        // The same problem is logged again if it recurs after it was fixed.
         foreach (string shown in (string[])[second.Pem, "none"])
         {
             mounted.Renew(("tls.crt", shown), ("tls.key", second.KeyPem));
@@ -100,7 +100,7 @@ public sealed class CertificateTests : IDisposable
     [InlineData("1.3.6.1.5.5.7.3.1", false)]
     [InlineData("2.5.29.37.0", false)]
     [InlineData("1.3.6.1.5.5.7.3.2", true)]
-    public void A_certificate_that_is_not_for_servers_is_told_at_the_start(string purpose, bool isTold)
+    public void A_certificate_without_server_authentication_usage_is_reported_at_startup(string purpose, bool isTold)
     {
         using SignedCertificate authority = SignedCertificate.Root();
         using SignedCertificate own = authority.Silo(purpose: purpose);
@@ -114,9 +114,9 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Missing_authorities_are_asked_for_nowhere()
+    public async Task Missing_CA_certificates_are_not_downloaded()
     {
-        // A network that drops what goes out.
+        // Simulate a network that drops outbound traffic.
         using TcpListener silent = new(IPAddress.Loopback, 0);
         silent.Start();
         string issuers = $"http://{silent.LocalEndpoint}/ca.crt";
@@ -133,14 +133,14 @@ public sealed class CertificateTests : IDisposable
 
         Assert.Equal("{\"status\":\"live\"}\n", await link.GetStringAsync(live));
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync(live));
-        // Trusted, and told that no groups are served yet.
+        // The certificate is trusted. The request fails only because no groups are served yet.
         SocketDialer sockets = new(options, new DialMemory(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Assert.Throws<WebSocketException>(() => sockets.Open(new UriBuilder(live) { Scheme = "wss" }.Uri, CancellationToken.None));
         Assert.False(silent.Pending());
     }
 
     [Fact]
-    public async Task A_health_check_knows_the_silo_by_the_certificate_that_it_shows_now()
+    public async Task A_health_check_identifies_the_silo_by_its_current_certificate()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -163,7 +163,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Whoever_does_not_trust_it_is_not_connected()
+    public async Task A_client_that_does_not_trust_the_certificate_cannot_connect()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -173,14 +173,14 @@ public sealed class CertificateTests : IDisposable
         await RefusedAsync(new CoordinatorClientOptions { CertificateAuthority = Path.Combine(other, CertificatesCommand.Authority) }, server);
         await RefusedAsync(new CoordinatorClientOptions { CertificateFingerprint = new string('0', 64) }, server);
         await RefusedAsync(new CoordinatorClientOptions(), server);
-        // Signed, and made for another name.
+        // The certificate is signed by the CA but was issued for a different name.
         UriBuilder byOtherName = new(server.Address) { Host = "127.0.0.2" };
         using HttpClient client = ClientOf(new CoordinatorClientOptions { CertificateAuthority = Authority }, server);
         await Assert.ThrowsAsync<HttpRequestException>(() => client.GetStringAsync(new Uri(byOtherName.Uri, "/health/live")));
     }
 
     [Fact]
-    public async Task A_fingerprint_is_enough_however_it_is_written()
+    public async Task A_fingerprint_in_any_supported_format_is_sufficient_for_trust()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -194,7 +194,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Certificates_are_read_in_all_forms_that_people_keep_them_in()
+    public async Task Certificates_are_read_in_all_common_file_formats()
     {
         await MakeAsync();
         string pem = File.ReadAllText(Silo);
@@ -222,7 +222,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task The_authority_of_a_folder_stays_and_its_secrets_are_the_owners_alone()
+    public async Task The_CA_of_a_folder_is_reused_and_private_keys_are_accessible_only_to_the_owner()
     {
         await MakeAsync();
         string authority = File.ReadAllText(Authority);
@@ -243,7 +243,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task An_authority_that_a_power_failure_has_emptied_is_made_anew()
+    public async Task A_CA_whose_files_were_emptied_by_a_power_failure_is_recreated()
     {
         await MakeAsync();
         foreach (string file in Directory.GetFiles(_folder))
@@ -257,7 +257,7 @@ public sealed class CertificateTests : IDisposable
     [Theory]
     [InlineData("CertificateAuthority", "/nowhere/ca.pem")]
     [InlineData("CertificateFingerprint", "12:34")]
-    public void A_client_says_at_once_what_it_cannot_trust_by(string option, string value)
+    public void The_client_constructor_rejects_an_invalid_trust_option(string option, string value)
     {
         CoordinatorClientOptions options = new() { Endpoints = { "https://127.0.0.1:1" } };
         typeof(CoordinatorClientOptions).GetProperty(option)!.SetValue(options, value);
@@ -267,7 +267,7 @@ public sealed class CertificateTests : IDisposable
     [Theory]
     [InlineData("ws", "https://")]
     [InlineData("wss", nameof(CoordinatorClientOptions.CertificateAuthority))]
-    public async Task A_client_that_is_not_connected_is_told_what_to_set(string scheme, string expected)
+    public async Task A_connection_failure_names_the_setting_to_change(string scheme, string expected)
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -280,7 +280,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task The_commands_of_a_silo_trust_the_authority_that_is_beside_its_certificate()
+    public async Task The_printed_commands_use_the_CA_file_next_to_the_silo_certificate()
     {
         await MakeAsync();
         CoordinatorOptions options = OptionsReader.Read(Configuration(("Certificate:File", Silo)));
@@ -294,7 +294,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_silo_that_is_to_encrypt_wants_a_certificate()
+    public void An_HTTPS_listener_requires_a_certificate()
     {
         StartupException refused = Assert.Throws<StartupException>(() => OptionsReader.Read(Configuration(("Listen", "https://127.0.0.1:7400"))));
         Assert.Contains("--certificate", refused.Message, StringComparison.Ordinal);
@@ -319,7 +319,7 @@ public sealed class CertificateTests : IDisposable
         [.. settings.Select(setting => KeyValuePair.Create("Coordinator:" + setting.Name, (string?)setting.Value)), new("Logging:LogLevel:Default", "None")])
         .Build();
 
-    /// <summary>It trusts as the .NET client does.</summary>
+    /// <summary>Creates an HTTP client that validates certificates in the same way as the .NET client.</summary>
     private static HttpClient ClientOf(CoordinatorClientOptions options, WebServer server) => new(new SocketsHttpHandler
     {
         SslOptions = new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = SiloTrust.Of(options) },

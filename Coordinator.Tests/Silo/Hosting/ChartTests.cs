@@ -5,7 +5,7 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>The Helm chart: its files, and where there is a Helm, what Kubernetes is given.</summary>
+/// <summary>Tests the files of the Helm chart and, if Helm is installed, the rendered Kubernetes objects.</summary>
 public sealed partial class ChartTests
 {
     private const string Chart = "deploy/helm/coordinator";
@@ -14,7 +14,7 @@ public sealed partial class ChartTests
     private static readonly string[] Operated = [.. Given, "databases.cloudNativePg.enabled=true"];
 
     [Fact]
-    public void Templates_use_values_that_the_chart_has()
+    public void Templates_use_only_values_defined_in_the_schema()
     {
         using var schema = JsonDocument.Parse(File.ReadAllText(PathOf("values.schema.json")));
         string[] used = [.. Directory.GetFiles(PathOf("templates"), "*", SearchOption.AllDirectories)
@@ -30,7 +30,7 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
-    public async Task One_server_at_a_time_may_be_taken_the_silos_own_among_them()
+    public async Task The_disruption_budget_allows_evicting_one_database_server_at_a_time_including_the_silo_database()
     {
         string[] objects = await RenderAsync(Operated);
 
@@ -40,26 +40,26 @@ public sealed partial class ChartTests
         Assert.All(servers, server =>
         {
             Assert.Contains($"\"{server}\"", budget, StringComparison.Ordinal);
-            // Its connections are the silos', which never end by themselves.
+            // The silos never close their connections, so a smart shutdown would only wait for its timeout.
             Assert.Contains("\n  smartShutdownTimeout: 0\n", Find(objects, "Cluster", server), StringComparison.Ordinal);
         });
     }
 
     [HelmFact]
-    public async Task What_is_not_ready_keeps_no_node_from_being_drained()
+    public async Task Pods_that_are_not_ready_do_not_block_a_node_drain()
     {
         const string Policy = "\n  unhealthyPodEvictionPolicy: AlwaysAllow\n";
         string[] names = ["coordinator", "coordinator-databases"];
         string[] objects = await RenderAsync(Operated);
         Assert.All(names, name => Assert.Contains(Policy, Find(objects, "PodDisruptionBudget", name), StringComparison.Ordinal));
 
-        // An earlier Kubernetes refuses what it doesn't know.
+        // Older Kubernetes versions reject unknown fields.
         string[] earlier = await RenderAsync(Operated, "--kube-version", "1.25.0");
         Assert.All(names, name => Assert.DoesNotContain("unhealthy", Find(earlier, "PodDisruptionBudget", name), StringComparison.Ordinal));
     }
 
     [HelmFact]
-    public async Task A_password_that_the_operator_of_the_servers_renews_is_read_from_its_file()
+    public async Task A_password_rotated_by_the_database_operator_is_read_from_its_file()
     {
         string silos = Find(await RenderAsync(Operated), "StatefulSet", "coordinator");
         Assert.All((string[])["silos", "peer1", "peer2", "peer3"], name =>
@@ -75,7 +75,7 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
-    public async Task A_silo_is_sent_callers_when_it_is_ready_and_restarted_only_when_it_does_not_answer()
+    public async Task The_readiness_and_liveness_probes_use_the_ready_and_live_endpoints()
     {
         string silos = Find(await RenderAsync(OwnServers), "StatefulSet", "coordinator");
         Assert.Matches(@"readinessProbe:\s+httpGet: \{path: /health/ready,", silos);

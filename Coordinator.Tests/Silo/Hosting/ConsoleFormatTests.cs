@@ -10,7 +10,7 @@ public sealed class ConsoleFormatTests
     [InlineData("simple", true)]
     [InlineData("json", false)]
     [InlineData("Systemd\r", false)]
-    public async Task The_console_is_written_as_Logging_says(string formatter, bool isForPeople)
+    public async Task The_console_format_follows_the_Logging_configuration(string formatter, bool isForPeople)
     {
         IConfiguration configuration = With(formatter);
         await using WebServer web = new(configuration, OptionsReader.Read(configuration));
@@ -18,7 +18,7 @@ public sealed class ConsoleFormatTests
     }
 
     [Fact]
-    public void A_format_that_is_none_is_told() =>
+    public void An_unknown_console_format_is_reported() =>
         Assert.Contains("allowed is simple, json, systemd", Assert.Single(OptionsReader.Read(With("jsn")).Unused), StringComparison.Ordinal);
 
     private static IConfigurationRoot With(string formatter) =>

@@ -10,7 +10,9 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What the image of the Dockerfile does when nobody says anything, and what it makes of an earlier one's volume.</summary>
+/// <summary>
+/// Tests the defaults of the container image and how it handles a volume created by an earlier image.
+/// </summary>
 public sealed class ContainerTests : IDisposable
 {
     private static readonly string[] Image = File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "Dockerfile"));
@@ -26,7 +28,7 @@ public sealed class ContainerTests : IDisposable
     public void Dispose() => Directory.Delete(_program, recursive: true);
 
     [Fact]
-    public void A_new_volume_gets_a_silo_that_is_encrypted_and_asks_who_calls()
+    public void A_new_volume_enables_encryption_and_authentication()
     {
         CoordinatorOptions options = Start();
 
@@ -39,7 +41,7 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void An_earlier_images_volume_is_served_as_it_was_until_somebody_secures_it()
+    public void A_volume_from_an_earlier_image_keeps_its_insecure_defaults_until_it_is_secured()
     {
         DataFolder.Open(Volume).Dispose();
 
@@ -55,14 +57,14 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void A_volume_does_not_lose_its_security_when_a_setting_is_left_out()
+    public void A_volume_stays_secure_when_a_setting_is_omitted()
     {
         Assert.Null(Start(("Coordinator:AllowInsecure", "true")).Certificate);
         Assert.True(Start().RequireAuthentication);
         Assert.True(Start(("Coordinator:Listen", "http://127.0.0.1:7400")).RequireAuthentication);
         Assert.True(Start().RequireAuthentication);
 
-        // Nor by a power failure.
+        // The volume also stays secure if a power failure empties the file.
         File.WriteAllText(Path.Combine(Volume, "image.defaults"), "");
         Assert.True(Start().RequireAuthentication);
     }
@@ -71,7 +73,7 @@ public sealed class ContainerTests : IDisposable
     [InlineData("127.0.0.1:7400")]
     [InlineData("[::]:7400", "Coordinator:Listen", "http://*:7400", "Coordinator:AllowInsecure", "true")]
     [InlineData("[::]:7400", "Coordinator:Listen", "http://*:7400", "Coordinator:AllowInsecure", "true", "Coordinator:DataFolder", "")]
-    public void With_a_database_elsewhere_the_programs_own_defaults_hold(string listen, params string[] settings)
+    public void The_program_defaults_apply_when_an_external_database_is_configured(string listen, params string[] settings)
     {
         (string, string)[] given = [("ConnectionStrings:Coordinator", "Host=db;Username=coordinator;Database=coordinator"),
             .. settings.Chunk(2).Select(pair => (pair[0], pair[1].Length == 0 ? Volume : pair[1]))];
@@ -85,7 +87,7 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void Data_beside_the_program_is_opened_while_the_volume_has_none()
+    public void The_data_folder_next_to_the_program_is_used_while_the_volume_has_no_data()
     {
         string beside = Path.Combine(_program, "data");
         Assert.Equal(Volume, DataFolder.InContainer(Volume, _program));
@@ -96,7 +98,7 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void The_silos_own_certificate_stays_while_it_has_the_names_that_are_asked_for()
+    public void The_generated_certificate_is_reused_while_it_covers_the_configured_names()
     {
         CoordinatorOptions options = Start();
         string first = Made(options), authority = File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!));
@@ -112,7 +114,7 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void A_clock_that_was_wrong_when_the_certificates_were_made_does_not_end_later_starts()
+    public void A_wrong_clock_at_certificate_creation_does_not_break_later_starts()
     {
         CoordinatorOptions options = Start();
         StoppedTime wrong = new();
@@ -120,14 +122,15 @@ public sealed class ContainerTests : IDisposable
         OwnCertificate.EnsureFor(options, wrong);
         using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!)));
 
-        // Another name asks for another one, which can't begin before the authority, and stays then.
+        // A new name requires a new certificate. Its validity cannot start before that of the CA, and it is reused
+        // afterward.
         CoordinatorOptions renamed = options with { AllowedHosts = ["silo1.example"] };
         string second = Made(renamed);
         using (var certificate = X509Certificate2.CreateFromPem(second))
             Assert.Equal((authority.NotBefore, true), (certificate.NotBefore, certificate.MatchesHostname("silo1.example")));
         Assert.Equal(second, Made(renamed));
 
-        // One that begins later than it could is of no use until then.
+        // A certificate that is not yet valid is replaced if the CA allows an earlier start date.
         wrong.Pass(TimeSpan.FromDays(300));
         OwnCertificate.EnsureFor(options, wrong);
         using (var certificate = X509Certificate2.CreateFromPem(Made(options)))
@@ -135,7 +138,7 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void An_authority_that_has_ended_is_told_of_with_what_to_do()
+    public void An_expired_CA_is_reported_with_recovery_steps()
     {
         CoordinatorOptions options = Start();
         StoppedTime wrong = new();
@@ -152,7 +155,7 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public void Whoever_reads_the_log_outside_of_the_container_can_call_the_silo()
+    public void The_ready_message_explains_how_to_call_the_silo_from_outside_the_container()
     {
         string message = ReadyMessage.For(new Uri("https://0.0.0.0:8080"), Start(), "3f2a");
 
@@ -163,14 +166,15 @@ public sealed class ContainerTests : IDisposable
     }
 
     [Fact]
-    public async Task Health_is_asked_by_a_command()
+    public async Task The_health_command_reports_the_health_of_the_silo()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         StringWriter output = new();
         await HealthCommand.RunAsync(["live", "--url", silo.Address.ToString()], output, CancellationToken.None);
         Assert.Contains("live", output.ToString(), StringComparison.Ordinal);
 
-        // The image's check has the image's options, and the silo may have been started with others.
+        // The health check of the image uses the image's options, but the silo may have been started with different
+        // ones.
         SiloAddressFile.Write(_program, silo.Address, null);
         await HealthCommand.RunAsync(
             ["live", "--data", _program, "--listen", "https://*:8080", "--Coordinator:Certificate:Create", "true"], output, CancellationToken.None);
@@ -186,7 +190,7 @@ public sealed class ContainerTests : IDisposable
         return File.ReadAllText(options.Certificate!.File);
     }
 
-    /// <summary>As the silo reads its options, and takes the folder.</summary>
+    /// <summary>Reads the options and opens the data folder in the same way as a starting silo.</summary>
     private CoordinatorOptions Start(params (string Name, string Value)[] settings)
     {
         Dictionary<string, string?> given = settings.ToDictionary(setting => setting.Name, setting => (string?)setting.Value);

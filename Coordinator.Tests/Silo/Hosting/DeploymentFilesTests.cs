@@ -6,7 +6,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Every option that the files for containers set is one that a silo has.</summary>
+/// <summary>Tests that the deployment files set only options that the silo supports.</summary>
 public sealed partial class DeploymentFilesTests
 {
     private const string Unknown = "is not an option";
@@ -21,11 +21,11 @@ public sealed partial class DeploymentFilesTests
 
     [Theory]
     [MemberData(nameof(Files))]
-    public void The_options_exist(string file, int countMin)
+    public void Deployment_files_set_only_known_options(string file, int countMin)
     {
         string[] names = [.. Option().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, file)))
             .Select(match => match.Groups[1].Value).Where(name => name.Length > 0)
-            // Behind the two last underscores a template puts the name of a database.
+            // A template appends a database name after the trailing double underscore.
             .Select(name => name.EndsWith("__", StringComparison.Ordinal) ? name + "x" : name).Distinct()];
 
         Assert.InRange(names.Length, countMin, 100);
@@ -34,14 +34,14 @@ public sealed partial class DeploymentFilesTests
     }
 
     [Fact]
-    public void The_chart_has_the_version_of_the_program()
+    public void The_chart_app_version_matches_the_program_version()
     {
         string version = VersionPrefix().Match(File.ReadAllText(Path.Combine(RepositoryRoot.Path, "Directory.Build.props"))).Groups[1].Value;
         Assert.Contains($"appVersion: {version}", File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "deploy/helm/coordinator/Chart.yaml")));
     }
 
     [Fact]
-    public void The_image_has_no_program_with_more_rights_than_its_user()
+    public void The_image_contains_no_program_with_elevated_privileges()
     {
         string[] image = File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "Dockerfile"));
         Assert.DoesNotContain(image, line => SpecialMode().IsMatch(line));
@@ -50,7 +50,7 @@ public sealed partial class DeploymentFilesTests
     }
 
     [Fact]
-    public void The_service_may_look_for_its_address()
+    public void The_systemd_unit_allows_the_service_to_look_up_its_network_address()
     {
         string unit = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "deploy/systemd/coordinator.service"));
         Assert.Matches("\nRestrictAddressFamilies=.*AF_NETLINK", unit);

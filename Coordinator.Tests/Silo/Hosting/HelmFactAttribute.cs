@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What Helm makes of the chart: skipped where it is not on the PATH.</summary>
+/// <summary>Marks a test that renders the Helm chart. The test is skipped if Helm is not on the PATH.</summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class HelmFactAttribute : FactAttribute
 {

@@ -11,7 +11,7 @@ using Orleans.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Certificates that an authority between the root and the silos has signed, as step-ca, Vault and AD CS do.</summary>
+/// <summary>Tests certificates signed by an intermediate CA, as issued by step-ca, Vault and AD CS.</summary>
 public sealed class IntermediateAuthorityTests : IDisposable
 {
     private const string ForClients = "1.3.6.1.5.5.7.3.2";
@@ -30,7 +30,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
     }
 
     [Fact]
-    public void An_authority_s_file_may_have_the_root_or_the_one_between()
+    public void The_CA_file_can_contain_the_root_or_the_intermediate_CA()
     {
         using SignedCertificate silo = _between.Silo();
         Assert.True(IsTrusted(_root.Pem, silo, _between));
@@ -41,7 +41,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
     }
 
     [Fact]
-    public void Nobody_else_is_trusted_by_it()
+    public void Certificates_that_do_not_chain_to_the_configured_CA_are_not_trusted()
     {
         using SignedCertificate silo = _between.Silo(), ofRoot = _root.Silo(), forClients = _between.Silo(purpose: ForClients);
         using SignedCertificate other = SignedCertificate.Root("Other"), sibling = _root.Authority("Sibling"), ofSibling = sibling.Silo();
@@ -52,7 +52,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
         Assert.False(IsTrusted(_between.Pem, forClients));
         Assert.False(IsTrusted(_root.Pem, silo));
 
-        // Names and numbers are for anybody to write; only a signature is not.
+        // Names and serial numbers can be forged, but signatures cannot.
         using SignedCertificate stranger = SignedCertificate.Root(), forged = stranger.Authority("Between", _between.Serial), ofForged = forged.Silo();
         Assert.False(IsTrusted(_between.Pem, ofForged));
         Assert.False(IsTrusted(_between.Pem, ofForged, forged));
@@ -66,7 +66,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
     [InlineData(false, null, true)]
     [InlineData(false, "silo.example", true)]
     [InlineData(false, "other.example", false)]
-    public async Task Orleans_silos_that_know_the_root_alone_let_each_other_in_by_the_names_that_are_listed(bool isGateway, string? name, bool isLetIn)
+    public async Task Orleans_silos_that_trust_only_the_root_CA_accept_each_other_by_the_configured_names(bool isGateway, string? name, bool isLetIn)
     {
         using SignedCertificate silo = _between.Silo("silo.example");
         string certificate = Write("silo.pem", silo.Pem + _between.Pem + silo.KeyPem);
@@ -93,7 +93,9 @@ public sealed class IntermediateAuthorityTests : IDisposable
         return SiloTrust.OfAuthority(Write("ca.pem", authorities))(this, shown.Certificate, received, SslPolicyErrors.RemoteCertificateChainErrors);
     }
 
-    /// <summary>What the other end says over TLS. Nothing: there was no connection.</summary>
+    /// <summary>
+    /// Returns the first message received over TLS, or an empty string if no connection was established.
+    /// </summary>
     private static async Task<string> FirstWordAsync(Action<IConnectionBuilder> secure, Duplex transport, string own)
     {
         string heard = "";

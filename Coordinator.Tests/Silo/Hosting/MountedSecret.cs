@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A folder as Kubernetes mounts a secret: each file is a link into "..data", which is a link to the folder of one version. A renewal
-/// exchanges that one link alone, so that the files themselves stay as old as they are.
+/// Simulates a secret mounted by Kubernetes. Each file is a link into <c>..data</c>, which is a link to the folder of
+/// the current version. A renewal replaces only that link, so the timestamps of the file links do not change.
 /// </summary>
 internal sealed class MountedSecret(string folder)
 {
@@ -29,7 +29,9 @@ internal sealed class MountedSecret(string folder)
             Directory.Delete(Path.Combine(folder, $"..v{_version - 1}"), recursive: true);
     }
 
-    /// <summary>File.Move follows a link, and doesn't move one to a folder.</summary>
+    /// <summary>
+    /// Renames a link. <c>File.Move</c> is unsuitable because it follows links and cannot move a link to a folder.
+    /// </summary>
     [DllImport("libc", EntryPoint = "rename")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int Rename([MarshalAs(UnmanagedType.LPUTF8Str)] string from, [MarshalAs(UnmanagedType.LPUTF8Str)] string to);

@@ -8,7 +8,7 @@ public sealed class ReadyMessageTests
     [Theory]
     [InlineData("false", 0)]
     [InlineData("true", 4)]
-    public void The_commands_show_the_operators_token_where_callers_are_asked_for_one(string asks, int times)
+    public void The_printed_commands_include_the_operator_token_when_authentication_is_required(string asks, int times)
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -24,7 +24,7 @@ public sealed class ReadyMessageTests
     }
 
     [Fact]
-    public void On_Windows_the_commands_are_for_PowerShell()
+    public void The_printed_commands_use_PowerShell_syntax_on_Windows()
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -40,12 +40,14 @@ public sealed class ReadyMessageTests
             message, StringComparison.Ordinal);
     }
 
-    /// <summary>At loopback only its own machine reaches it: whoever followed the hint on another one would find nobody there.</summary>
+    /// <summary>
+    /// A silo that listens on loopback is unreachable from other machines, so the hint must say to change its address.
+    /// </summary>
     [Theory]
     [InlineData("http://127.0.0.1:7400", null, "start this one again with an address that they reach")]
     [InlineData("http://127.0.0.1:7400", "10.0.0.1", "an address of its own, --listen")]
     [InlineData("http://10.0.0.1:7400", null, "an address of its own, --listen")]
-    public void The_hint_for_another_machine_works_as_it_stands_or_says_what_to_change(string listen, string? endpoint, string hint)
+    public void The_hint_for_another_machine_works_as_printed_or_says_what_to_change(string listen, string? endpoint, string hint)
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Secrets that are renewed while a silo runs, in files as Kubernetes mounts them.</summary>
+/// <summary>Tests secrets in Kubernetes-mounted files that are rotated while a silo runs.</summary>
 public sealed class RenewedSecretsTests : IDisposable
 {
     private const int Taken = 1060, Refused = 1061;
@@ -21,7 +21,7 @@ public sealed class RenewedSecretsTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void Each_counts_as_soon_as_its_file_says_another_one()
+    public void A_secret_takes_effect_as_soon_as_its_file_changes()
     {
         Mount("the-operator-of-before", FirstKey, "the secret of before", "the secret of before");
         CoordinatorOptions options = Read(), now = options;
@@ -43,14 +43,14 @@ public sealed class RenewedSecretsTests : IDisposable
     }
 
     [Fact]
-    public void A_file_that_is_of_no_use_changes_nothing_and_is_told_of_once()
+    public void An_invalid_secret_file_is_ignored_and_logged_once()
     {
         Mount("the-operator-of-before", FirstKey, "the secret of before", "the secret of before");
         CoordinatorOptions options = Read(), now = options;
         RenewedSecrets secrets = new(options, renewed => now = renewed, _log, TimeProvider.System);
 
         Mount("short", "no key", "short", "the secret of before");
-        // It may be half written, at first sight.
+        // Nothing is logged on the first check, because the file may be partially written.
         secrets.Look();
         Assert.Empty(Events);
         secrets.Look();

@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>When systemd takes the service for started: its machine's boot may wait for that.</summary>
+/// <summary>
+/// Tests when systemd is notified that the service has started. The machine's boot may wait for this notification.
+/// </summary>
 public sealed class ServiceManagerTests
 {
     private const string Ready = "READY=1";
@@ -13,7 +15,7 @@ public sealed class ServiceManagerTests
     private readonly TaskCompletionSource _starting = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]
-    public async Task A_silo_that_waits_for_others_does_not_hold_up_the_boot()
+    public async Task A_silo_that_waits_for_other_silos_does_not_block_the_boot()
     {
         Manager systemd = new();
         Task following = new ServiceManager(systemd, NullLogger.Instance, new HurriedTime()).FollowAsync(_starting.Task);
@@ -28,7 +30,7 @@ public sealed class ServiceManagerTests
     }
 
     [Fact]
-    public async Task Otherwise_it_has_started_when_it_serves_and_not_when_it_cannot()
+    public async Task Readiness_is_reported_when_the_silo_serves_and_not_when_startup_fails()
     {
         Manager systemd = new();
         ServiceManager told = new(systemd, NullLogger.Instance, TimeProvider.System);

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>A certificate with its key, and those that it makes where it is an authority's.</summary>
+/// <summary>A test certificate with its private key. A CA certificate can issue further certificates.</summary>
 internal sealed class SignedCertificate : IDisposable
 {
     private const string ForServers = "1.3.6.1.5.5.7.3.1";
@@ -12,10 +12,12 @@ internal sealed class SignedCertificate : IDisposable
     private readonly ECDsa _key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
     private readonly X509Certificate2 _certificate;
 
-    /// <param name="signer">Null: it signs itself.</param>
-    /// <param name="name">Of an authority, or the host name or address of a silo.</param>
-    /// <param name="serial">Of its own, unless it is to be taken for another one.</param>
-    /// <param name="issuers">Where it says that the certificate of its authority can be fetched.</param>
+    /// <param name="signer">The issuing CA, or null for a self-signed certificate.</param>
+    /// <param name="name">The name of the CA, or the host name or address of the silo.</param>
+    /// <param name="serial">
+    /// The serial number to use when imitating another certificate, or null for a random one.
+    /// </param>
+    /// <param name="issuers">The URL that the certificate advertises for downloading its issuer's certificate.</param>
     private SignedCertificate(
         SignedCertificate? signer, string name, bool isAuthority, string purpose = ForServers, byte[]? serial = null, string? issuers = null)
     {
@@ -33,7 +35,7 @@ internal sealed class SignedCertificate : IDisposable
         }
         if (issuers is not null)
             request.CertificateExtensions.Add(new X509AuthorityInformationAccessExtension(ocspUris: null, caIssuersUris: [issuers]));
-        // TLS looks at the machine's clock.
+        // TLS validation uses the system clock.
         DateTimeOffset begins = DateTimeOffset.UtcNow.AddMinutes(-1), ends = begins.AddHours(1);
         Serial = serial ?? RandomNumberGenerator.GetBytes(8);
         _certificate = signer is null

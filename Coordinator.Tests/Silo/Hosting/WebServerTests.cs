@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Silo;
 public sealed class WebServerTests
 {
     [Fact]
-    public async Task Before_it_serves_a_silo_is_alive_and_says_that_it_is_starting()
+    public async Task Silo_is_live_and_reports_Starting_before_it_serves_requests()
     {
         await using WebServer server = await StartAsync();
         using HttpClient client = new() { BaseAddress = server.Address };
@@ -23,14 +23,14 @@ public sealed class WebServerTests
         Assert.Equal("https://console.example", refusal.Headers.GetValues("Access-Control-Allow-Origin").Single());
         Assert.Contains("\"code\":\"Starting\"", await refusal.Content.ReadAsStringAsync(), StringComparison.Ordinal);
 
-        // A browser's EventSource would never come back after a status.
+        // A browser's EventSource does not reconnect after an error status, so the error is sent as an event.
         using EventReader watch = await EventReader.OpenAsync(client, "/v1/config?watch=true");
         Assert.Equal("error", (await watch.NextAsync())?.Name);
         Assert.Equal("1000", watch.Retry);
     }
 
     [Fact]
-    public async Task All_addresses_are_those_of_IPv4_and_of_IPv6()
+    public async Task Wildcard_address_listens_on_IPv4_and_IPv6()
     {
         await using WebServer server = await StartAsync("http://*:0");
         foreach (string host in Socket.OSSupportsIPv6 ? ["127.0.0.1", "[::1]"] : new[] { "127.0.0.1" })
@@ -44,11 +44,11 @@ public sealed class WebServerTests
     [InlineData("10.0.0.1", true, "fe80::1", "fd00::1", "127.0.0.1", "10.0.0.1")]
     [InlineData("fd00::1", true, "::1", "fe80::1", "fd00::1")]
     [InlineData(null, false, "fe80::1", "fd00::1")]
-    public void Other_silos_are_told_an_address_of_the_kind_that_there_is(string? told, bool hasV6, params string[] own) =>
+    public void Advertised_address_uses_an_available_address_family(string? told, bool hasV6, params string[] own) =>
         Assert.Equal(told, AdvertisedAddress.Choose(own.Select(IPAddress.Parse), hasV6)?.ToString());
 
     [Fact]
-    public async Task A_client_that_has_vanished_without_a_word_is_found_out_within_half_a_minute()
+    public async Task Dead_client_connection_is_detected_within_30_seconds()
     {
         await using WebServer server = await StartAsync();
         int idleSeconds = 0, unacknowledgedSeconds = 0;
@@ -57,7 +57,8 @@ public sealed class WebServerTests
             Socket socket = context.Features.Get<IConnectionSocketFeature>()!.Socket;
             if ((int)socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive)! != 0)
                 idleSeconds = Read(SocketOptionName.TcpKeepAliveTime) + Read(SocketOptionName.TcpKeepAliveInterval) * Read(SocketOptionName.TcpKeepAliveRetryCount);
-            // TCP_USER_TIMEOUT: to a client that is sent something, as an event stream's, no probes are sent.
+            // Option 18 is TCP_USER_TIMEOUT. TCP sends no keep-alive probes while data is unacknowledged, as it can be
+            // on an event stream.
             byte[] milliseconds = new byte[sizeof(int)];
             if (OperatingSystem.IsLinux())
                 socket.GetRawSocketOption((int)SocketOptionLevel.Tcp, 18, milliseconds);

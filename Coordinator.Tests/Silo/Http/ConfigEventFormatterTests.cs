@@ -10,11 +10,13 @@ public sealed class ConfigEventFormatterTests
 {
     private const int PieceMax = 100 * 1024;
 
-    /// <summary>Thousands of clients that take nothing would otherwise keep thousands of large texts.</summary>
+    /// <summary>
+    /// Otherwise, thousands of clients that stop reading would keep thousands of large buffers in memory.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Large_values_are_sent_in_small_pieces_that_are_made_one_at_a_time(bool isText)
+    public void Large_values_are_sent_in_small_chunks_created_one_at_a_time(bool isText)
     {
         byte[] value = isText ? Encoding.UTF8.GetBytes(new string('\u00e4', 300_000) + new string('\u0001', 50_000)) : RandomBytes(700_001);
         ConfigEvent change = ScriptedWatches.Put("a", 7);
@@ -43,7 +45,7 @@ public sealed class ConfigEventFormatterTests
     }
 
     [Fact]
-    public void Many_small_changes_are_sent_in_pieces_too_and_none_is_missing()
+    public void Many_small_changes_are_sent_in_chunks_without_losing_any()
     {
         ConfigEvent[] changes = [.. Enumerable.Range(0, 5000).Select(i => ScriptedWatches.Put($"k{i:d5}", 7, ""))];
 

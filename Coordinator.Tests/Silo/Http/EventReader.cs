@@ -5,13 +5,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>One server-sent event; its data's lines joined, as the specification says.</summary>
+/// <summary>A server-sent event, with its data lines joined as the specification requires.</summary>
 internal sealed record StreamEvent(string Name, string? Id, string Data)
 {
     public JsonElement Json => JsonElement.Parse(Data);
 }
 
-/// <summary>A client of one event stream, by the rules of the specification.</summary>
+/// <summary>Reads one event stream according to the server-sent events specification.</summary>
 internal sealed class EventReader : IDisposable
 {
     private readonly HttpResponseMessage _response;
@@ -25,10 +25,10 @@ internal sealed class EventReader : IDisposable
 
     public HttpResponseMessage Response => _response;
 
-    /// <summary>Lines that only show that the silo is there.</summary>
+    /// <summary>The number of comment lines received. The silo sends them as keep-alives.</summary>
     public int Comments { get; private set; }
 
-    /// <summary>After how many milliseconds a browser comes again when the stream has ended.</summary>
+    /// <summary>The delay in milliseconds before a browser reconnects after the stream ends.</summary>
     public string? Retry { get; private set; }
 
     public static async Task<EventReader> OpenAsync(HttpClient client, string path, string? lastEventId = null)
@@ -43,7 +43,7 @@ internal sealed class EventReader : IDisposable
         return new EventReader(response, await response.Content.ReadAsStreamAsync());
     }
 
-    /// <returns>Null when the stream has ended. What is cut off is dropped.</returns>
+    /// <returns>The next event, or null if the stream has ended. An incomplete event is discarded.</returns>
     public async Task<StreamEvent?> NextAsync()
     {
         using CancellationTokenSource patience = new(HttpTestSilo.Patience);
@@ -73,7 +73,7 @@ internal sealed class EventReader : IDisposable
         return null;
     }
 
-    /// <summary>The next one that is no progress mark.</summary>
+    /// <summary>Returns the next event that is not a progress event.</summary>
     public async Task<StreamEvent?> NextChangeAsync()
     {
         StreamEvent? next = await NextAsync();

@@ -3,13 +3,13 @@ using static Coordinator.Tests.Silo.HttpBadValues;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What a route takes, and what it never does.</summary>
-/// <param name="Valid">A JSON object that gets through: the body, or where there is none the query string.</param>
-/// <param name="Fields">Those that it knows.</param>
-/// <param name="Others">Whole objects that are refused, for what their fields say together.</param>
+/// <summary>The valid and invalid input for a route.</summary>
+/// <param name="Valid">A valid JSON object, sent as the body or, if the route has no body, as the query string.</param>
+/// <param name="Fields">The fields that the route accepts.</param>
+/// <param name="Others">Complete objects that are rejected because of their combination of fields.</param>
 internal sealed record RouteInput(string Valid, BadField[] Fields, params (string Json, ErrorCode Code)[] Others);
 
-/// <summary>Every route, with its bad input. Invariant: a route that is not in here fails a test.</summary>
+/// <summary>The bad input for every route. A test fails if a route is missing from this table.</summary>
 internal static class HttpBadInputTable
 {
     private static readonly BadField[] InSession = [Id("sessionId", required: true), Count("requestId"), Count("answeredBelow")];
@@ -49,7 +49,7 @@ internal static class HttpBadInputTable
         ("""{"sessionId":"7","also":[{"name":"b","kind":"semaphore","permits":3,"limit":2}]}""", ErrorCode.InvalidPermits),
         ($$"""{"sessionId":"7","also":[{{Several(Limits.ResourcesPerRequestMax)}}]}""", ErrorCode.TooManyResources));
 
-    /// <summary>What they are for takes several questions to the group.</summary>
+    /// <summary>The routes that send more than one request to the group.</summary>
     public static readonly IReadOnlyList<string> AskSeveralTimes = ["POST /v1/releases", "GET /v1/instances"];
 
     public static readonly IReadOnlyDictionary<string, RouteInput> Routes = new Dictionary<string, RouteInput>
@@ -212,7 +212,7 @@ internal static class HttpBadInputTable
         ["POST /v1/confirm-upgrade"] = new("""{"level":3}""", [Count("level", int.MaxValue, missing: ErrorCode.InvalidRequest)]),
     };
 
-    /// <summary>What whoever watches a silo asks must always be answered: these take nothing and look at nothing.</summary>
+    /// <summary>The monitoring routes. They must always respond, so they take no input and validate nothing.</summary>
     public static readonly IReadOnlySet<string> TakeNothing =
         new HashSet<string> { "GET /v1/status", "GET /v1/access/me", "GET /health/live", "GET /health/started", "GET /health/ready", "GET /metrics" };
 

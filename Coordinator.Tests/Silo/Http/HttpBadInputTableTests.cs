@@ -6,8 +6,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Each route with all the bad input of the table, and with what is bad for any route: a named error, and nothing gets
-/// through to the group.
+/// Sends each route its bad input from the table, plus input that is invalid for any route. Each request must fail with
+/// an error code without reaching the group.
 /// </summary>
 public sealed class HttpBadInputTableTests : IAsyncLifetime
 {
@@ -22,7 +22,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public void Each_route_is_in_the_table_and_the_table_has_no_other()
+    public void Table_lists_exactly_the_registered_routes()
     {
         HttpRouter router = HttpTestSilo.CreateRouter();
         Assert.Equal(
@@ -32,7 +32,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Routes))]
-    public async Task What_is_valid_in_the_table_gets_through(string route)
+    public async Task Valid_input_from_the_table_reaches_the_group(string route)
     {
         await SendAsync(route, HttpBadInputTable.Routes[route].Valid);
         AssertReached(route);
@@ -48,7 +48,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Routes))]
-    public async Task A_field_that_is_null_is_as_if_it_were_not_there(string route)
+    public async Task Null_field_is_treated_as_absent(string route)
     {
         RouteInput input = HttpBadInputTable.Routes[route];
         if (!HasBody(route))
@@ -61,7 +61,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Routes))]
-    public async Task No_bad_field_gets_through(string route)
+    public async Task Invalid_fields_are_rejected(string route)
     {
         RouteInput input = HttpBadInputTable.Routes[route];
         foreach (BadField field in input.Fields)
@@ -82,7 +82,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Routes))]
-    public async Task No_bad_body_gets_through(string route)
+    public async Task Invalid_bodies_are_rejected(string route)
     {
         if (!HasBody(route))
             return;
@@ -91,7 +91,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         foreach (string body in new[] { "[]", "null", "7", "{", $"{valid}x", $"{valid}{valid}", $"{valid[..^1]},}}", repeated, "\0", new string('[', 100) })
             await AssertRefusedAsync(route, body, ErrorCode.InvalidRequest);
         int most = route is "POST /v1/txn" or "POST /v1/releases" or "PUT /v1/access" ? Limits.RequestBytesMax : JsonBytesMax;
-        // Refused by its stated length: the body need not come.
+        // The request is rejected based on its Content-Length, so the body does not have to be sent.
         (await SendAsync(route, valid + new string(' ', most + 1 - valid.Length), request => request.Headers.ExpectContinue = true))
             .AssertProblem(ErrorCode.RequestTooLarge);
         (await SendAsync(route, valid, request => request.Content!.Headers.ContentType = new("text/plain")))
@@ -105,7 +105,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Routes))]
-    public async Task No_bad_parameter_of_a_path_gets_through(string route)
+    public async Task Invalid_path_parameters_are_rejected(string route)
     {
         (string method, string template) = Parts(route);
         string[] bad = template.Contains(HttpRoute.NameParameter, StringComparison.Ordinal)
@@ -129,9 +129,9 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
     {
         HttpAnswer answer = await SendAsync(route, json);
         Assert.True(answer.Code is not null && (code is null || answer.Code == code.ToString()),
-            $"{route} {(json.Length > 200 ? $"{json[..200]}…" : json)} is {(int)answer.Status} {answer.Text}, not {code}");
+            $"{route} {(json.Length > 200 ? $"{json[..200]}…" : json)} returned {(int)answer.Status} {answer.Text}; expected {code}");
         HttpAnswer.AssertOwnNames(answer);
-        Assert.True(_silo.Group.Reached == 0, $"{route} {json} got through.");
+        Assert.True(_silo.Group.Reached == 0, $"{route} {json} reached the group.");
     }
 
     private Task<HttpAnswer> SendAsync(
@@ -158,7 +158,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         .Replace("{id}", "7", StringComparison.Ordinal).Replace("{peer}", "4", StringComparison.Ordinal)
         .Replace("{token}", "5", StringComparison.Ordinal);
 
-    /// <param name="value">As JSON; null: without the field.</param>
+    /// <param name="value">The field's value as JSON, or null to omit the field.</param>
     private static string With(string json, string field, string? value)
     {
         using JsonDocument document = JsonDocument.Parse(json);
@@ -168,7 +168,9 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         return $"{{{string.Join(',', value is null ? members : members.Append($"\"{field}\":{value}"))}}}";
     }
 
-    /// <summary>All values of a query string are text: what is bad in JSON for its type alone may be good there.</summary>
+    /// <summary>
+    /// All query string values are text, so a value that only has the wrong JSON type can be valid in a query.
+    /// </summary>
     private static bool IsFineInAQuery(string value) => value is "1e0" or "7" or "1";
 
     private static string QueryOf(string json)

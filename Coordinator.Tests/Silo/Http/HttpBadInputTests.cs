@@ -46,7 +46,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("10", ErrorCode.InvalidRequest)]
     [InlineData("null", ErrorCode.InvalidRequest)]
     [InlineData("\0", ErrorCode.InvalidRequest)]
-    public Task A_bad_session_is_refused_by_name(string json, ErrorCode code) =>
+    public Task Invalid_session_request_is_rejected_with_an_error_code(string json, ErrorCode code) =>
         AssertRefusedAsync("POST", "/v1/sessions", json, code);
 
     [Theory]
@@ -72,7 +72,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("""{"sessionId":"7","requestId":"1"}""", ErrorCode.InvalidRequest)]
     [InlineData("""{"sessionId":"7","requestId":1.5}""", ErrorCode.InvalidRequest)]
     [InlineData("""{"sessionId":"7","token":42}""", ErrorCode.InvalidRequest)]
-    public Task A_bad_acquire_is_refused_by_name(string json, ErrorCode code) =>
+    public Task Invalid_acquire_request_is_rejected_with_an_error_code(string json, ErrorCode code) =>
         AssertRefusedAsync("POST", "/v1/locks/a/acquire", json, code);
 
     [Theory]
@@ -82,7 +82,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("""{"sessionId":"7","token":"1"}""")]
     [InlineData("""{"sessionId":"7","token":1.5}""")]
     [InlineData("""{"sessionId":"7","waitSeconds":1}""")]
-    public Task A_bad_release_is_refused_by_name(string json) =>
+    public Task Invalid_release_request_is_rejected_with_an_error_code(string json) =>
         AssertRefusedAsync("POST", "/v1/locks/a/release", json, ErrorCode.InvalidRequest);
 
     [Theory]
@@ -111,7 +111,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("POST", "/v1/sessions?ttlSeconds=10", """{"ttlSeconds":10}""")]
     [InlineData("POST", "/v1/sessions/7/keepalive", """{"ttlSeconds":10}""")]
     [InlineData("POST", "/v1/locks/a/acquire?sessionId=7", """{"sessionId":7}""")]
-    public Task A_bad_query_or_id_is_refused_by_name(string method, string path, string? json = null) =>
+    public Task Invalid_query_or_id_is_rejected_with_an_error_code(string method, string path, string? json = null) =>
         AssertRefusedAsync(method, path, json, ErrorCode.InvalidRequest);
 
     [Theory]
@@ -126,7 +126,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("POST", "/v1/locks/a/steal")]
     [InlineData("GET", "/health")]
     [InlineData("POST", "/health/x")]
-    public Task An_unknown_path_is_refused_by_name(string method, string path) =>
+    public Task Unknown_path_is_rejected_with_UnknownPath(string method, string path) =>
         AssertRefusedAsync(method, path, null, ErrorCode.UnknownPath);
 
     [Theory]
@@ -141,7 +141,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("OPTIONS", "/v1/config/a", "GET, HEAD, PUT, DELETE")]
     [InlineData("BREW", "/v1/status", "GET, HEAD")]
     [InlineData("POST", "/health/ready", "GET, HEAD")]
-    public async Task A_wrong_method_is_refused_with_the_right_ones(string method, string path, string allowed)
+    public async Task Wrong_method_is_rejected_with_the_allowed_methods(string method, string path, string allowed)
     {
         HttpAnswer answer = await _silo.SendAsync(method, path);
         answer.AssertProblem(ErrorCode.MethodNotAllowed);
@@ -154,7 +154,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("text/json")]
     [InlineData("application/json; charset=iso-8859-1")]
     [InlineData("nonsense")]
-    public async Task A_body_of_another_type_is_refused_with_what_to_add(string contentType)
+    public async Task Wrong_content_type_is_rejected_with_the_header_to_add(string contentType)
     {
         HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
         {
@@ -172,7 +172,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("application/json; charset=utf8")]
     [InlineData("application/json; charset=\"utf-8\"")]
     [InlineData(null)]
-    public async Task JSON_is_taken_with_its_type_or_with_none(string? contentType)
+    public async Task JSON_is_accepted_with_a_JSON_content_type_or_none(string? contentType)
     {
         HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
             request.Content!.Headers.ContentType = contentType is null ? null : MediaTypeHeaderValue.Parse(contentType));
@@ -185,7 +185,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("utf-16BE", true)]
     [InlineData("utf-16", false)]
     [InlineData("utf-16BE", false)]
-    public async Task JSON_is_taken_in_any_Unicode_encoding_of_the_usual_programs(string charset, bool withMark)
+    public async Task JSON_is_accepted_in_common_Unicode_encodings(string charset, bool withMark)
     {
         Encoding encoding = Encoding.GetEncoding(charset);
         byte[] text = encoding.GetBytes("""{"ttlSeconds":10,"metadata":"Zürich 🚲"}""");
@@ -202,7 +202,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData(new byte[] { 0xFF, 0xFE, 0, 0, 0x7B, 0, 0, 0 }, "UTF-32")]
     [InlineData(new byte[] { 0xFF, 0xFE, 0x7B, 0, 0, 0xD8 }, "UTF-16")]
     [InlineData(new byte[] { 0x7B, 0x22, 0xFC, 0x22 }, "UTF-8")]
-    public async Task A_body_in_another_encoding_is_refused_with_the_cause(byte[] body, string cause)
+    public async Task Unsupported_or_invalid_encoding_is_rejected_with_the_cause(byte[] body, string cause)
     {
         HttpAnswer answer = await _silo.SendAsync(
             "POST", "/v1/sessions", "", request => request.Content = new ByteArrayContent(body));
@@ -213,7 +213,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [Theory]
     [InlineData("nonsense")]
     [InlineData("text/plain, text/html")]
-    public async Task A_value_with_a_type_that_is_none_is_refused(string contentType)
+    public async Task Value_with_a_malformed_content_type_is_rejected(string contentType)
     {
         HttpAnswer answer = await _silo.SendAsync("PUT", "/v1/config/k", "1", request =>
         {
@@ -225,7 +225,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_compressed_body_is_refused()
+    public async Task Compressed_body_is_rejected()
     {
         foreach ((string method, string path) in new[] { ("POST", "/v1/sessions"), ("PUT", "/v1/config/k") })
         {
@@ -237,7 +237,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task JSON_that_is_not_UTF8_or_too_long_is_refused()
+    public async Task JSON_that_is_not_UTF8_or_is_too_long_is_rejected()
     {
         byte[] invalid = [.. "{\"ttlSeconds\":10,\"metadata\":\""u8, 0xc0, 0x80, .. "\"}"u8];
         foreach ((byte[] body, ErrorCode code) in new[]
@@ -251,7 +251,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_name_of_exactly_the_limit_is_taken_and_a_byte_more_is_not()
+    public async Task Name_at_the_length_limit_is_accepted_and_one_byte_more_is_rejected()
     {
         string longest = new('n', Limits.NameBytesMax);
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("PUT", $"/v1/config/{longest}", "1")).Status);
@@ -261,7 +261,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Whatever_the_group_refuses_has_its_own_code_and_status()
+    public async Task Every_group_error_is_returned_with_its_own_code_and_status()
     {
         foreach (ErrorCode code in Enum.GetValues<ErrorCode>().Where(code => code != ErrorCode.Ok))
         {
@@ -279,7 +279,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_command_that_fails_in_the_silo_is_unknown_and_a_query_is_internal()
+    public async Task Exception_in_the_silo_returns_OutcomeUnknown_for_a_command_and_Internal_for_a_query()
     {
         _silo.Group.Executing = (_, _) => throw new InvalidOperationException("broken");
         _silo.Group.Querying = _ => throw new InvalidOperationException("broken");
@@ -290,7 +290,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_impossible_answer_is_named_too()
+    public async Task Malformed_group_response_returns_Internal()
     {
         _silo.Group.Querying = _ => Task.FromResult(new QueryAnswer());
         (await _silo.SendAsync("GET", "/v1/config/k")).AssertProblem(ErrorCode.Internal);

@@ -3,11 +3,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>A field of a request, with values that it can never have, as JSON.</summary>
-/// <param name="Missing">What leaving it out is refused with; null: it may be left out.</param>
+/// <summary>A request field and the JSON values that are invalid for it.</summary>
+/// <param name="Missing">The error returned when the field is omitted, or null if the field is optional.</param>
 internal sealed record BadField(string Name, ErrorCode Code, string[] Values, ErrorCode? Missing = null);
 
-/// <summary>The kinds of fields, and what is wrong for each.</summary>
+/// <summary>The invalid values for each type of field.</summary>
 internal static class HttpBadValues
 {
     private static readonly string PastLabel = $"\"{new string('l', Limits.LabelBytesMax + 1)}\"";

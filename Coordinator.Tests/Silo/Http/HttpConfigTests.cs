@@ -7,7 +7,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Configuration over HTTP, with a real state behind it.</summary>
+/// <summary>Tests the configuration HTTP API against a real state machine.</summary>
 public sealed class HttpConfigTests : IAsyncLifetime
 {
     private static readonly JsonSerializerOptions AsSent = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -26,7 +26,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_key_is_read_and_listed_at_a_revision()
+    public async Task Key_can_be_read_and_listed_at_a_revision()
     {
         await PutAsync("app/x", "one");
         await PutAsync("app/x", "two");
@@ -45,7 +45,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_was_compacted_is_gone_and_a_prefix_is_rolled_back()
+    public async Task Compacted_revisions_are_gone_and_a_prefix_can_be_rolled_back()
     {
         await PutAsync("app/x", "one");
         await PutAsync("app/x", "two");
@@ -66,7 +66,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_put_and_a_delete_may_expect_what_they_replace()
+    public async Task Put_and_delete_support_preconditions()
     {
         HttpAnswer created = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation("If-None-Match", "*"));
         Assert.Equal(HttpStatusCode.OK, created.Status);
@@ -89,7 +89,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     [InlineData("*", true)]
     [InlineData("\"1\"", false)]
     [InlineData("2", false)]
-    public async Task Who_has_the_answer_already_is_told_only_so(string known, bool isUnchanged)
+    public async Task Matching_If_None_Match_returns_NotModified_without_a_body(string known, bool isUnchanged)
     {
         await PutAsync("k", "1");
         await PutAsync("k", "2");
@@ -110,7 +110,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     [InlineData("If-Match", "\"1\", \"2\"")]
     [InlineData("If-Match", "W/\"1\"")]
     [InlineData("If-None-Match", "\"1\"")]
-    public async Task A_precondition_that_cannot_be_kept_is_refused(string header, string value)
+    public async Task Unsupported_precondition_is_rejected(string header, string value)
     {
         HttpAnswer answer = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation(header, value));
         answer.AssertProblem(ErrorCode.InvalidRequest);
@@ -118,7 +118,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_key_bound_to_a_session_shows_it_and_ends_with_it()
+    public async Task Session_bound_key_shows_its_session_and_is_deleted_when_the_session_ends()
     {
         long session = _state.Create();
         await PutAsync($"nodes/1?sessionId={session}&bindSession=true", "here");
@@ -134,7 +134,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_does_one_branch_and_says_what_came_of_it()
+    public async Task Transaction_runs_one_branch_and_returns_its_results()
     {
         const string Create = """
             {"compare":[{"key":"a","version":0}],
@@ -155,7 +155,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_repeated_transaction_is_told_the_branch_and_the_revision_but_no_results()
+    public async Task Retried_transaction_returns_the_branch_and_revision_but_no_results()
     {
         string body = $$"""{"sessionId":"{{_state.Create()}}","requestId":1,"then":[{"put":"a","value":"1"}]}""";
         Assert.Equal("""{"succeeded":true,"revision":1,"results":[{"version":1}]}""", Compact((await PostAsync("/v1/txn", body)).Json));
@@ -185,14 +185,14 @@ public sealed class HttpConfigTests : IAsyncLifetime
     [InlineData("""{"compare":[{"key":"a","exists":"true"}]}""", ErrorCode.InvalidRequest)]
     [InlineData("""{"compare":[{"key":"a","version":1,"is":"~"}]}""", ErrorCode.InvalidRequest)]
     [InlineData("""{"requestId":1,"then":[{"get":"a"}]}""", ErrorCode.InvalidRequest)]
-    public async Task A_bad_transaction_is_refused_by_name(string body, ErrorCode code)
+    public async Task Invalid_transaction_is_rejected_with_an_error_code(string body, ErrorCode code)
     {
         (await PostAsync("/v1/txn", body)).AssertProblem(code);
         Assert.Empty(_silo.Group.Proposed);
     }
 
     [Fact]
-    public async Task A_transaction_has_room_for_a_value_of_the_largest_size()
+    public async Task Transaction_accepts_a_value_of_the_maximum_size()
     {
         string body = $$"""{"then":[{"put":"a","value":"{{new string('v', Limits.ValueBytesMax)}}"}]}""";
         Assert.Equal(HttpStatusCode.OK, (await PostAsync("/v1/txn", body)).Status);

@@ -4,7 +4,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Several together, waits, forced and requested releases, and peers over HTTP: what reaches the group, and what comes back.</summary>
+/// <summary>
+/// Tests multi-resource acquires, waits, forced and requested releases, and peer management over HTTP. Checks both the
+/// command sent to the group and the response.
+/// </summary>
 public sealed class HttpForcedTests : IAsyncLifetime
 {
     private const string TraceId = "4bf92f3577b34da6a3ce929d0e0e4736";
@@ -16,7 +19,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Several_are_asked_for_together_and_each_has_its_floor()
+    public async Task Multi_resource_acquire_returns_a_floor_for_each_resource()
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, AlsoFloors = { 4, 9 } });
 
@@ -44,7 +47,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [InlineData("semaphores", HoldingKind.Semaphore)]
     [InlineData("elections", HoldingKind.Election)]
     [InlineData("leases", HoldingKind.Lease)]
-    public async Task A_holding_of_each_kind_is_taken_away_or_asked_for(string path, HoldingKind kind)
+    public async Task Force_release_and_request_release_work_for_every_resource_kind(string path, HoldingKind kind)
     {
         Answer(new CommandResult { Outcome = Outcome.Done });
 
@@ -66,7 +69,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_forced_lease_is_listed_with_its_owner()
+    public async Task Force_released_lease_is_listed_with_its_owner()
     {
         ForcedRelease forced = new()
         {
@@ -91,7 +94,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_wait_is_cancelled_unless_the_grant_came_first()
+    public async Task Wait_is_canceled_unless_it_was_already_granted()
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4 });
         HttpAnswer granted = await PostAsync("sessions/7/cancel-wait", """{"requestId":2}""");
@@ -114,7 +117,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [InlineData("00-00000000000000000000000000000000-00f067aa0ba902b7-01", "")]
     [InlineData("00-4BF92F3577B34DA6A3CE929D0E0E4736-00f067aa0ba902b7-01", "")]
     [InlineData("x", "")]
-    public async Task The_trace_is_that_of_the_header_if_the_body_names_none(string header, string expected)
+    public async Task Trace_id_comes_from_the_header_when_the_body_has_none(string header, string expected)
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, TtlUs = 1 });
         foreach ((string path, string body) in new[]
@@ -129,7 +132,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Peers_are_described_added_removed_and_made_leader()
+    public async Task Peers_can_be_described_added_removed_and_made_leader()
     {
         JsonElement group = (await _silo.SendAsync("GET", "/v1/groups/0/peers")).Json;
         HttpAnswer added = await PostAsync("groups/0/peers", """{"nonce":"7d0fa2a4-6b1c-4a4e-9a6e-0d8a3f4f2f11"}""");
@@ -155,7 +158,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task So_many_connections_are_served_and_the_next_is_closed()
+    public async Task Connection_beyond_the_limit_is_closed()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.ConnectionsMax = 2);
         using (await silo.ConnectAsync())
@@ -164,7 +167,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waits_and_event_streams_leave_a_connection_for_the_release_that_they_wait_for()
+    public async Task Waits_and_event_streams_leave_a_connection_free_for_a_release()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.ConnectionsMax = 4);
         ScriptedWatches watches = new(silo.Group) { Beginning = [ScriptedWatches.Page(7)] };

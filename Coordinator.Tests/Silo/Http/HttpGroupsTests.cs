@@ -5,7 +5,7 @@ using Coordinator.Tests.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>The interfaces before a cluster of several groups.</summary>
+/// <summary>Tests the HTTP and native interfaces of a cluster with several groups.</summary>
 public sealed class HttpGroupsTests : IAsyncLifetime
 {
     private const int Groups = 3;
@@ -19,7 +19,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_name_says_which_group_serves_and_the_answer_says_it_too()
+    public async Task Request_is_routed_by_name_and_the_response_reports_the_group()
     {
         for (int group = 0; group < Groups; group++)
         {
@@ -31,7 +31,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_session_is_placed_by_its_namespace_and_its_id_says_its_group()
+    public async Task Session_is_placed_by_its_namespace_and_its_id_includes_the_group()
     {
         string session = await CreateSessionAsync(2);
         Assert.Matches("^2-[1-9][0-9]*$", session);
@@ -46,7 +46,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_session_without_a_namespace_is_refused_by_name()
+    public async Task Session_without_a_valid_namespace_is_rejected()
     {
         HttpAnswer refused = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""");
         refused.AssertProblem(ErrorCode.InvalidRequest);
@@ -56,7 +56,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Holders_and_waiters_are_shown_with_their_groups()
+    public async Task Holder_and_session_listings_include_the_group_in_session_ids()
     {
         string session = await CreateSessionAsync(1);
         HttpAnswer granted = await _silo.SendAsync("POST", $"/v1/locks/{In[1]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
@@ -68,7 +68,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_session_of_another_group_than_the_name_is_refused_and_nothing_is_proposed()
+    public async Task Session_from_a_different_group_than_the_name_is_rejected_without_a_proposal()
     {
         string session = await CreateSessionAsync(1);
         HttpAnswer refused = await _silo.SendAsync("POST", $"/v1/locks/{In[0]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
@@ -79,7 +79,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Two_sessions_of_two_groups_in_one_request_are_refused()
+    public async Task Request_with_sessions_from_two_groups_is_rejected()
     {
         string own = await CreateSessionAsync(1);
         string other = await CreateSessionAsync(2);
@@ -98,14 +98,14 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     [InlineData("1-7-7")]
     [InlineData("+1-7")]
     [InlineData("99999999999-7")]
-    public async Task What_is_no_session_of_this_cluster_is_refused(string session)
+    public async Task Session_id_that_is_invalid_for_this_cluster_is_rejected(string session)
     {
         (await _silo.SendAsync("GET", $"/v1/sessions/{session}")).AssertProblem(ErrorCode.InvalidRequest);
         (await _silo.SendAsync("POST", $"/v1/locks/{In[1]}/acquire", $$"""{"sessionId":"{{session}}"}""")).AssertProblem(ErrorCode.InvalidRequest);
     }
 
     [Fact]
-    public async Task One_request_about_names_of_two_groups_is_refused()
+    public async Task Request_with_names_from_two_groups_is_rejected()
     {
         HttpAnswer refused = await _silo.SendAsync(
             "POST", "/v1/txn", $$"""{"then":[{"put":"{{In[0]}}/a","value":"1"},{"put":"{{In[1]}}/b","value":"2"}]}""");
@@ -118,7 +118,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_shows_the_session_of_a_key_with_its_group()
+    public async Task Transaction_result_includes_the_group_in_the_session_id_of_a_key()
     {
         ConfigEntry entry = new() { Key = $"{In[2]}/node", Version = 1, SessionId = 7 };
         _silo.GroupAt(2).Executing = (_, _) => Task.FromResult(new CommandAnswer
@@ -131,7 +131,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_no_name_places_says_its_group()
+    public async Task Request_without_a_name_must_specify_its_group()
     {
         foreach (string path in (string[])["/v1/sessions", "/v1/forced-releases"])
         {
@@ -148,7 +148,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_prefix_of_several_groups_needs_one_and_a_whole_namespace_does_not()
+    public async Task Prefix_that_spans_groups_requires_a_group_but_a_full_namespace_does_not()
     {
         foreach (string path in (string[])["/v1/config", "/v1/locks", "/v1/leases"])
         {
@@ -163,7 +163,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_status_shows_all_groups_and_the_silo_is_ready_when_all_are()
+    public async Task Status_lists_all_groups_and_the_silo_is_ready_only_when_all_are()
     {
         JsonElement status = (await _silo.SendAsync("GET", "/v1/status")).Json;
         Assert.Equal([0, 1, 2], status.GetProperty("groups").EnumerateArray().Select(group => group.GetProperty("group").GetInt32()));
@@ -177,7 +177,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_status_claims_no_more_than_the_group_that_survives_least_or_of_which_nothing_is_known()
+    public async Task Status_reports_the_lowest_fault_tolerance_and_omits_it_if_any_group_is_unknown()
     {
         foreach (int group in Enumerable.Range(0, Groups))
             _silo.GroupAt(group).Survives = group == 1 ? 0 : 2;
@@ -188,7 +188,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Peers_and_snapshots_are_those_of_the_group_in_the_path()
+    public async Task Peer_and_snapshot_requests_use_the_group_in_the_path()
     {
         Assert.Equal(2, (await _silo.SendAsync("GET", "/v1/groups/2/peers")).Json.GetProperty("group").GetInt32());
         Assert.Equal(2, Assert.Single(_silo.GroupAt(2).Administered).Group);
@@ -199,7 +199,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_native_client_says_the_group_and_is_refused_when_it_lies()
+    public async Task Native_request_with_the_wrong_group_is_rejected()
     {
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         Assert.Equal(Groups, (await client.GreetAsync()).Groups);
@@ -217,7 +217,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_same_session_id_in_two_groups_is_two_sessions()
+    public async Task Same_session_id_in_two_groups_identifies_two_sessions()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long[] sessions = new long[Groups];

@@ -4,7 +4,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Shared locks, semaphores, elections and leases over HTTP: what reaches the group, and what comes back.</summary>
+/// <summary>
+/// Tests shared locks, semaphores, elections, and leases over HTTP. Checks both the command sent to the group and the
+/// response.
+/// </summary>
 public sealed class HttpHoldingTests : IAsyncLifetime
 {
     private HttpTestSilo _silo = null!;
@@ -14,7 +17,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_lock_is_asked_for_shared_upgraded_or_entered_again()
+    public async Task Lock_can_be_acquired_as_shared_upgraded_or_reentrant()
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4, Holds = 2 });
 
@@ -66,7 +69,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_candidate_campaigns_proclaims_hands_over_and_resigns()
+    public async Task Candidate_can_campaign_proclaim_hand_over_and_resign()
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
         await PostAsync("elections/e/campaign", """{"sessionId":7,"value":"host-1","waitSeconds":"unbounded"}""");
@@ -117,7 +120,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [InlineData("leases/l/renew", "{}", ErrorCode.InvalidRequest)]
     [InlineData("elections/e/acquire", """{"sessionId":7}""", ErrorCode.UnknownPath)]
     [InlineData("locks/a/proclaim", """{"sessionId":7}""", ErrorCode.UnknownPath)]
-    public async Task What_cannot_be_is_refused_and_not_proposed(string path, string body, ErrorCode expected)
+    public async Task Invalid_request_is_rejected_without_a_proposal(string path, string body, ErrorCode expected)
     {
         (await PostAsync(path, body)).AssertProblem(expected);
 

@@ -3,8 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>A job over HTTP: a program in any language runs it, and people look at it and change it.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>
+/// Tests the HTTP API for jobs, which lets programs in any language run a job and lets operators inspect and change it.
+/// </summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "The field is disposed in DisposeAsync.")]
 public sealed class HttpJobTests : IAsyncLifetime
 {
     private const string Job = "/v1/jobs/billing/nightly";
@@ -26,7 +28,7 @@ public sealed class HttpJobTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_run_is_scheduled_started_and_ended_and_people_see_it()
+    public async Task A_run_is_scheduled_started_ended_and_shown_in_the_job_status()
     {
         long version = (await PostAsync("schedule", """ "schedule":"0 2 * * *","nextDueAt":"2026-12-22T02:00:00Z" """)).GetProperty("scheduleVersion").GetInt64();
         string start = $""" "scheduleVersion":{version},"dueAt":"2026-12-22T03:00:00+01:00","nextDueAt":"2026-12-23T02:00:00Z","label":"host" """;

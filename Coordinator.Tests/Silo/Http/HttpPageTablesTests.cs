@@ -6,10 +6,12 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>docs/http.md has a row for each request, with the fields that it takes, and for each status the codes that come with it.</summary>
+/// <summary>
+/// Tests that <c>docs/http.md</c> lists each route with its fields, and each HTTP status with its error codes.
+/// </summary>
 public sealed partial class HttpPageTablesTests : IAsyncLifetime
 {
-    /// <summary>What the page says in one word.</summary>
+    /// <summary>The shorthands that the page uses for groups of fields.</summary>
     private static readonly Dictionary<string, string[]> Shared = new()
     {
         ["*repeat*"] = ["requestId", "answeredBelow"],
@@ -36,23 +38,23 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
         Rows.Where(row => row.Query.Length == 0).Select(row => row.Route).Order(StringComparer.Ordinal));
 
     [Fact]
-    public void Each_field_that_a_route_is_tested_with_is_in_its_row() => Assert.All(
+    public void Each_field_in_the_bad_input_table_is_documented_for_its_route() => Assert.All(
         HttpBadInputTable.Routes,
         route => Assert.Empty(route.Value.Fields.Select(field => field.Name)
             .Except(Rows.Single(row => row.Route == route.Key && row.Query.Length == 0).Fields)));
 
     [Fact]
-    public async Task Each_field_in_a_row_is_one_that_the_route_takes()
+    public async Task Each_documented_field_is_accepted_by_its_route()
     {
         foreach ((string route, string query, string[] fields, _) in Rows)
         {
             foreach (string field in fields)
-                Assert.True(await TakesAsync(route, query, field), $"{route}{query} has no field {field}.");
+                Assert.True(await TakesAsync(route, query, field), $"{route}{query} does not accept the field {field}.");
         }
     }
 
     [Fact]
-    public void Each_code_has_the_status_that_the_page_says()
+    public void Each_error_code_has_its_documented_status()
     {
         ILookup<string, int> statuses = StatusRow().Matches(Page)
             .SelectMany(row => NamesIn(row.Groups[2].Value).Select(code => (Code: code, Status: int.Parse(row.Groups[1].Value, null))))
@@ -63,15 +65,18 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
         Assert.Empty(Rows.SelectMany(row => row.Codes).Except(statuses.Select(status => status.Key)));
     }
 
-    /// <summary>A field that nobody reads is refused by its name; one that is read, for its value or for the field after it.</summary>
+    /// <summary>
+    /// Returns whether the route knows the field. An unknown field is rejected by name. With a known field, the request
+    /// fails because of its value or because of the dummy field that follows.
+    /// </summary>
     private async Task<bool> TakesAsync(string route, string query, string field)
     {
         (string method, string template) = route.Split(' ') is [var first, var second] ? (first, second) : throw new FormatException(route);
         string path = template.Replace("{name}", "a", StringComparison.Ordinal).Replace("{group}", "0", StringComparison.Ordinal)
             .Replace("{id}", "7", StringComparison.Ordinal).Replace("{peer}", "4", StringComparison.Ordinal);
-        // What is valid by itself, so that nothing else is refused first.
+        // Start from a valid request, so that no other error is reported first.
         JsonObject fields = JsonNode.Parse(HttpBadInputTable.Routes[route].Valid)!.AsObject();
-        // It is read only beside this one.
+        // This field is read only in upgrade mode.
         if (field == "acquireRequestId" && template.EndsWith("/acquire", StringComparison.Ordinal))
             fields["mode"] = "upgrade";
         fields[field] = 7;

@@ -30,7 +30,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/%2E%2Ea", "..a")]
     [InlineData("/v1/config/health/live", "health/live")]
     [InlineData("/v1/config/v1/connect", "v1/connect")]
-    public async Task A_name_is_decoded_once_from_what_was_sent(string target, string name)
+    public async Task A_name_is_decoded_exactly_once_from_the_raw_target(string target, string name)
     {
         HttpAnswer answer = await _silo.SendTargetAsync(target, "PUT");
         Assert.Equal(HttpStatusCode.OK, answer.Status);
@@ -65,7 +65,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/a%0Ab")]
     [InlineData("/v1/config/a%7Fb")]
     [InlineData("/v1/config/a%C2%85b")]
-    public async Task A_name_that_breaks_a_rule_is_refused(string target)
+    public async Task An_invalid_name_is_rejected(string target)
     {
         foreach (string method in new[] { "PUT", "GET", "DELETE" })
             (await _silo.SendTargetAsync(target, method)).AssertProblem(ErrorCode.InvalidName);
@@ -78,7 +78,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config?prefix=%C0%AF")]
     [InlineData("/v1/config?prefix=%ED%A0%80")]
     [InlineData("/v1/config?%FF=1")]
-    public async Task A_query_string_that_is_not_UTF8_is_refused(string target) =>
+    public async Task A_query_string_that_is_not_UTF8_is_rejected(string target) =>
         (await _silo.SendTargetAsync(target)).AssertProblem(ErrorCode.InvalidRequest);
 
     [Theory]
@@ -94,7 +94,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_last_segment_of_a_POST_is_the_verb_and_all_between_the_name()
+    public async Task The_last_segment_of_a_POST_is_the_verb_and_the_segments_before_it_are_the_name()
     {
         string session = await _silo.CreateSessionAsync();
         foreach (string name in new[] { "acquire", "x/acquire", "a/release", "locks", "x%2Facquire" })
@@ -128,7 +128,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [Theory]
     [InlineData("HeAD")]
     [InlineData("get")]
-    public async Task A_method_in_another_case_is_another_method(string method) =>
+    public async Task HTTP_methods_are_case_sensitive(string method) =>
         (await _silo.SendTargetAsync("/v1/status", method)).AssertProblem(ErrorCode.MethodNotAllowed);
 
     [Fact]
@@ -140,7 +140,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/a\0b")]
     [InlineData("/v1/config/кey")]
     [InlineData("v1/config/a")]
-    public async Task What_the_server_itself_refuses_reaches_nobody(string target)
+    public async Task A_target_that_the_web_server_rejects_never_reaches_the_group(string target)
     {
         HttpAnswer answer = await _silo.SendTargetAsync(Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(target)), "PUT");
         Assert.Equal(HttpStatusCode.BadRequest, answer.Status);
@@ -152,7 +152,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("-1")]
     [InlineData("fffffffff")]
     [InlineData("fffffffffffffffffffffffff")]
-    public async Task A_body_whose_framing_is_broken_is_refused_by_name(string size)
+    public async Task A_body_with_invalid_chunked_framing_is_rejected_with_InvalidRequest(string size)
     {
         HttpAnswer answer = await _silo.SendRawAsync(
             $"PUT /v1/config/a HTTP/1.1\r\nHost: localhost:{_silo.Address.Port}\r\n"
@@ -162,7 +162,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_body_far_over_every_limit_is_refused_by_name_before_it_is_sent()
+    public async Task A_huge_body_is_rejected_with_a_specific_error_before_it_is_sent()
     {
         foreach ((string request, ErrorCode code) in new[]
             { ("PUT /v1/config/a", ErrorCode.ValueTooLarge), ("POST /v1/sessions", ErrorCode.RequestTooLarge) })

@@ -9,7 +9,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What a real group refuses because of its state: by name, and it is as it was before.</summary>
+/// <summary>
+/// Tests requests that a real group rejects because of its state. Each gets a specific error code and leaves the state
+/// unchanged.
+/// </summary>
 public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private string _database = "";
@@ -43,7 +46,7 @@ public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixt
     }
 
     [Fact]
-    public async Task What_holdings_do_not_allow_is_refused_and_changes_nothing()
+    public async Task Requests_that_conflict_with_sessions_or_grants_are_rejected_and_change_nothing()
     {
         string other = await _silo.CreateSessionAsync();
         await DoneAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{_session}}"}""");
@@ -78,7 +81,7 @@ public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixt
     }
 
     [Fact]
-    public async Task What_the_configuration_does_not_allow_is_refused_and_changes_nothing()
+    public async Task Requests_that_conflict_with_the_configuration_are_rejected_and_change_nothing()
     {
         long first = (await DoneAsync("PUT", "/v1/config/k", "1")).Json.GetProperty("revision").GetInt64();
         long second = (await DoneAsync("PUT", "/v1/config/k", "2")).Json.GetProperty("revision").GetInt64();
@@ -114,7 +117,7 @@ public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixt
     }
 
     [Fact]
-    public async Task What_the_peers_do_not_allow_is_refused_and_changes_nothing() => await AssertRefusedAsync(
+    public async Task Invalid_membership_requests_are_rejected_and_change_nothing() => await AssertRefusedAsync(
     [
         ("DELETE", "/v1/groups/0/peers/99", null, ErrorCode.PeerNotFound),
         ("POST", "/v1/groups/0/transfer-leadership", """{"to":99}""", ErrorCode.PeerNotFound),
@@ -129,13 +132,13 @@ public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixt
         foreach ((string method, string path, string? body, ErrorCode code) in requests)
         {
             HttpAnswer answer = await _silo.SendAsync(method, path, body);
-            Assert.True(answer.Code == code.ToString(), $"{method} {path} {body} is {answer.Text}, not {code}");
+            Assert.True(answer.Code == code.ToString(), $"{method} {path} {body} returned {answer.Text} instead of {code}");
             answer.AssertProblem(code);
         }
         Assert.Equal(before, await StateAsync());
     }
 
-    /// <summary>All that can be listed, without what the passing of time changes.</summary>
+    /// <summary>Returns all listable state, without the fields that change over time.</summary>
     private async Task<string> StateAsync()
     {
         List<string> parts = [];

@@ -2,11 +2,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Releases of settings where they can't be: on a real application they are in SettingsReleaseTests.</summary>
+/// <summary>
+/// Tests settings rollouts on a cluster that does not support them. <c>SettingsReleaseTests</c> covers rollouts on a
+/// real application.
+/// </summary>
 public sealed class HttpReleaseTests
 {
     [Fact]
-    public async Task Where_an_earlier_program_leads_nothing_is_written()
+    public async Task A_rollout_is_rejected_without_writes_if_the_leader_runs_an_older_version()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
 

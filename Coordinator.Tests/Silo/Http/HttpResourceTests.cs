@@ -14,7 +14,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_read_may_send_back_the_index_that_it_has_seen()
+    public async Task A_read_can_pass_the_last_seen_index_in_a_header()
     {
         await _silo.SendAsync("GET", "/v1/config/app/x", change: request => request.Headers.Add("X-Raft-Index", "17"));
         Assert.Equal(17, _silo.Group.Asked.Single().SeenIndex);
@@ -46,7 +46,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_create_with_a_nonce_can_be_repeated_and_one_without_gets_a_random_one()
+    public async Task Session_creation_uses_the_given_nonce_or_generates_a_random_one()
     {
         const string Nonce = "00112233-4455-6677-8899-aabbccddeeff";
         await _silo.SendAsync("POST", "/v1/sessions", $$"""{"ttlSeconds":10,"nonce":"{{Nonce}}","namespace":"orders"}""");
@@ -58,7 +58,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lock_is_acquired_shown_refused_to_others_and_released()
+    public async Task A_lock_is_acquired_shown_denied_to_other_sessions_and_released()
     {
         string mine = await _silo.CreateSessionAsync(), other = await _silo.CreateSessionAsync();
 
@@ -89,7 +89,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_acquire_that_was_cancelled_is_never_answered_as_a_grant()
+    public async Task A_canceled_acquire_is_never_reported_as_a_grant()
     {
         CommandResult givenBack = new() { Outcome = Outcome.Cancelled, Token = 9 };
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = givenBack });
@@ -98,7 +98,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waits_and_request_ids_reach_the_group_as_they_were_asked()
+    public async Task Wait_times_and_request_ids_reach_the_group_unchanged()
     {
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = new CommandResult { Token = 9 } });
         foreach (string wait in new[] { "0.0000001", "1.5", "86400", "\"unbounded\"" })
@@ -112,7 +112,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_leaves_ends_its_wait()
+    public async Task A_client_that_disconnects_ends_its_wait()
     {
         string mine = await _silo.CreateSessionAsync(), other = await _silo.CreateSessionAsync();
         await _silo.SendAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{mine}}"}""");
@@ -129,7 +129,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_value_comes_back_as_it_was_with_its_type_and_its_numbers()
+    public async Task A_value_is_returned_unchanged_with_its_content_type_version_and_revisions()
     {
         byte[] value = [0, 255, 13, 10];
         HttpAnswer put = await PutAsync("/v1/config/app/x", value, "application/x-thing; a=\"b\"");
@@ -156,7 +156,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stored_page_cannot_run_in_the_silos_origin()
+    public async Task Stored_HTML_cannot_run_scripts_in_the_servers_origin()
     {
         await PutAsync("/v1/config/page", "<script>alert(1)</script>"u8.ToArray(), "text/html");
         HttpAnswer got = await _silo.SendAsync("GET", "/v1/config/page");
@@ -167,7 +167,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stored_type_that_is_no_header_is_not_sent_as_one()
+    public async Task A_stored_content_type_that_is_not_a_valid_header_is_replaced()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         PutConfig put = new() { Key = "k", ContentType = "текст, не тип" };
@@ -178,7 +178,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_value_may_be_empty_or_of_exactly_the_limit_but_not_a_byte_more()
+    public async Task A_value_can_be_empty_or_exactly_at_the_size_limit_but_not_larger()
     {
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("/v1/config/empty", [], null)).Status);
         HttpAnswer empty = await _silo.SendAsync("GET", "/v1/config/empty");
@@ -196,7 +196,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_body_without_a_stated_length_is_cut_off_at_the_limit()
+    public async Task A_chunked_body_is_rejected_when_it_exceeds_the_limit()
     {
         HttpAnswer answer = await _silo.SendAsync("PUT", "/v1/config/k", null, request =>
         {
@@ -230,7 +230,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Status_and_health_tell_what_the_peers_know()
+    public async Task The_status_and_health_endpoints_report_the_state_of_the_peers()
     {
         HttpAnswer status = await _silo.SendAsync("GET", "/v1/status");
         JsonElement group = status.Json.GetProperty("groups")[0];
@@ -242,7 +242,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
         _silo.Group.Ready = false;
         (await _silo.SendAsync("GET", "/health/ready")).AssertProblem(ErrorCode.NoQuorum);
 
-        // Who updates one silo after the other waits for its peers.
+        // A rolling update must wait until the silo's peers have started.
         (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);
         HttpAnswer starting = await _silo.SendAsync("GET", "/health/ready");
         Assert.Equal((HttpStatusCode.ServiceUnavailable, "Starting"), (starting.Status, starting.Code));
@@ -250,7 +250,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_a_silo_is_restarted_for_is_never_that_it_has_lost_the_others()
+    public async Task The_startup_probe_keeps_passing_after_the_quorum_is_lost()
     {
         (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);
         Assert.Equal("Starting", (await _silo.SendAsync("GET", "/health/started")).Code);
@@ -263,7 +263,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_HEAD_is_a_GET_without_its_body()
+    public async Task HEAD_returns_the_headers_of_GET_without_a_body()
     {
         await PutAsync("/v1/config/k", "value"u8.ToArray(), "text/plain");
         HttpAnswer head = await _silo.SendAsync("HEAD", "/v1/config/k");

@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What is found by a part of a name; /v1/holdings and /v1/keys before a cluster of several groups.</summary>
+/// <summary>
+/// Tests searching by part of a name, including <c>/v1/holdings</c> and <c>/v1/keys</c> on a cluster with several
+/// groups.
+/// </summary>
 public sealed class HttpSearchTests : IAsyncLifetime
 {
     private const int Groups = 3;
@@ -19,7 +22,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(1000)]
-    public async Task A_search_goes_through_all_groups_with_nothing_missing_and_nothing_twice(int limit)
+    public async Task A_paged_search_covers_all_groups_without_gaps_or_duplicates(int limit)
     {
         List<string> names = [];
         string after = "";
@@ -34,7 +37,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_search_is_of_one_group_if_that_is_named()
+    public async Task A_search_queries_only_the_specified_group()
     {
         JsonElement page = (await _silo.SendAsync("GET", "/v1/holdings?group=1")).Json;
         Assert.Equal(["1-7", "1-7"], page.GetProperty("holdings").EnumerateArray()
@@ -43,14 +46,14 @@ public sealed class HttpSearchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_no_answer_has_given_is_no_place_to_go_on_from()
+    public async Task An_invalid_continuation_token_is_rejected()
     {
         foreach (string after in new[] { "", "x", "0:lock", "3:lock:a", "-1:lock:a", "0:key:a", "0:lock:a%0A" })
             (await _silo.SendAsync("GET", $"/v1/keys?after={after}")).AssertProblem(ErrorCode.InvalidRequest);
     }
 
     [Fact]
-    public async Task Sessions_are_found_by_a_part_of_what_is_known_of_them()
+    public async Task Sessions_are_found_by_part_of_their_metadata_or_lock_names()
     {
         await using StateGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
@@ -79,7 +82,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
         }
     }
 
-    /// <summary>Each group has two names, and gives out one at a time.</summary>
+    /// <summary>Simulates a group that has two names and returns one per page.</summary>
     private static QueryAnswer Answer(int group, Query query)
     {
         string[] names = [.. new[] { $"{group}/a", $"{group}/b:c" }.Where(name => string.CompareOrdinal(name, query.FindHoldings.AfterName) > 0)];

@@ -21,7 +21,7 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_snapshot_is_sent_as_its_file_and_freed_afterwards()
+    public async Task A_snapshot_is_sent_in_file_format_and_then_released()
     {
         SavedState saved = SavedStates.Small();
         TaskCompletionSource freed = new();
@@ -40,7 +40,7 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_head_is_told_the_length_and_sent_nothing()
+    public async Task HEAD_returns_the_snapshot_length_without_a_body()
     {
         SavedState saved = SavedStates.Small();
         _silo.Group.Saving = () => new SavedGroup(ErrorCode.Ok, "", saved);
@@ -50,9 +50,9 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_takes_nothing_is_cut_off_and_its_snapshot_freed()
+    public async Task A_client_that_does_not_read_is_disconnected_and_its_snapshot_is_released()
     {
-        // More than what the sockets between them hold.
+        // The snapshot must be larger than the socket buffers.
         SavedState small = SavedStates.Small();
         SavedState large = small with
         {
@@ -69,7 +69,7 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     [Theory]
     [InlineData(ErrorCode.SnapshotInProgress, 429)]
     [InlineData(ErrorCode.NoQuorum, 503)]
-    public async Task A_refusal_is_told_by_name(ErrorCode code, int status)
+    public async Task A_rejected_snapshot_request_returns_its_error_code(ErrorCode code, int status)
     {
         _silo.Group.Saving = () => new SavedGroup(code, "Not now.", null);
         HttpAnswer answer = await _silo.SendAsync("GET", Path);
@@ -78,7 +78,7 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_group_that_is_no_number_is_refused()
+    public async Task A_non_numeric_group_is_rejected()
     {
         HttpAnswer answer = await _silo.SendAsync("GET", "/v1/groups/a/snapshot");
         Assert.Equal("InvalidRequest", answer.Json.GetProperty("code").GetString());

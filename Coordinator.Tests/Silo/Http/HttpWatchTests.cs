@@ -21,7 +21,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_stream_says_where_it_begins_then_an_event_a_revision_and_progress()
+    public async Task A_stream_sends_its_start_position_then_one_event_per_revision_and_progress_events()
     {
         ConfigEvent replaced = ScriptedWatches.Put("a", 7, "new\nline");
         replaced.Previous = ScriptedWatches.Put("a", 3, "old").Entry;
@@ -62,7 +62,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [InlineData("&from=5", "7", "", true, 8)]
     [InlineData("", "0", "", true, 1)]
     [InlineData("", "9223372036854775806", "", true, long.MaxValue)]
-    public async Task What_is_asked_for_reaches_the_group(
+    public async Task Watch_parameters_are_passed_to_the_group(
         string parameters, string? lastEventId, string key, bool isPrefix, long from)
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
@@ -74,7 +74,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_that_begins_with_a_change_says_first_that_all_before_it_is_told()
+    public async Task A_stream_that_starts_with_a_change_first_sends_a_progress_event()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7))] };
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path + "&from=7");
@@ -84,7 +84,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_revision_that_comes_on_several_pages_is_one_event()
+    public async Task A_revision_that_spans_several_pages_is_sent_as_one_event()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path);
@@ -92,7 +92,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         watches.Write(Continued(ScriptedWatches.Put("z", 6), ScriptedWatches.Put("a", 7)));
         watches.Write(Continued(ScriptedWatches.Put("b", 7), ScriptedWatches.Put("c", 7)));
         Assert.Equal(("change", "6"), await NextAsync(reader));
-        // A sign of life in the middle harms nothing.
+        // A keep-alive comment in the middle of an event is harmless.
         Task<StreamEvent?> whole = reader.NextAsync();
         await WireConnectionTests.WaitUntilAsync(() => reader.Comments > 0);
         Assert.False(whole.IsCompleted);
@@ -105,7 +105,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_split_revision_may_end_with_a_page_of_nothing()
+    public async Task A_split_revision_can_end_with_an_empty_page()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -119,7 +119,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_error_in_the_middle_is_the_last_event()
+    public async Task An_error_during_a_stream_is_sent_as_the_last_event()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -135,7 +135,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_error_inside_a_revision_cuts_its_event_off()
+    public async Task An_error_inside_a_revision_ends_the_stream_without_completing_the_event()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -153,7 +153,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [InlineData(ErrorCode.TooManyWatches, 429)]
     [InlineData(ErrorCode.NoQuorum, 503)]
     [InlineData(ErrorCode.RolledBack, 500)]
-    public async Task An_error_before_the_first_page_is_an_ordinary_answer(ErrorCode code, int status)
+    public async Task An_error_before_the_first_page_is_returned_as_a_normal_error_response(ErrorCode code, int status)
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [new WatchPage { Error = code }] };
         HttpAnswer answer = await _silo.SendAsync("GET", Path);
@@ -163,7 +163,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task HEAD_answers_as_GET_begins_without_a_stream()
+    public async Task HEAD_returns_the_stream_headers_without_a_stream()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         foreach (string path in new[] { Path, "/v1/elections/e?observe=true" })
@@ -213,7 +213,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [InlineData("/v1/locks/e?observe=true", ErrorCode.InvalidRequest)]
     [InlineData("/v1/semaphores/e?observe=true", ErrorCode.InvalidRequest)]
     [InlineData("/v1/leases/e?observe=true", ErrorCode.InvalidRequest)]
-    public async Task Parameters_that_do_not_fit_are_refused_by_name(string target, ErrorCode code)
+    public async Task Invalid_watch_parameters_are_rejected_with_an_error_code(string target, ErrorCode code)
     {
         ScriptedWatches watches = new(_silo.Group);
         (await _silo.SendTargetAsync(target)).AssertProblem(code);
@@ -230,7 +230,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [InlineData("Last-Event-ID", "")]
     [InlineData("X-Raft-Index", "x")]
     [InlineData("X-Raft-Index", "-1")]
-    public async Task A_position_that_is_no_number_is_refused_by_name(string header, string value)
+    public async Task An_invalid_position_header_is_rejected_with_its_name_in_the_message(string header, string value)
     {
         ScriptedWatches watches = new(_silo.Group);
         foreach (string path in new[] { Path, "/v1/elections/e?observe=true" })
@@ -246,7 +246,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [Theory]
     [InlineData(Path)]
     [InlineData("/v1/elections/e?observe=true")]
-    public async Task A_browser_that_comes_while_nobody_leads_is_told_to_come_again(string path)
+    public async Task An_event_stream_client_gets_a_retry_hint_while_there_is_no_leader(string path)
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [new WatchPage { Error = ErrorCode.NoQuorum }] };
         using (EventReader reader = await EventReader.OpenAsync(_silo.Client, path))
@@ -256,12 +256,12 @@ public sealed class HttpWatchTests : IAsyncLifetime
             Assert.Null(await reader.NextAsync());
         }
         Assert.Equal(1, watches.Opened);
-        // Who does not ask for a stream alone can read a status.
+        // A client that accepts more than event streams gets an HTTP error status instead.
         (await _silo.SendAsync("GET", path)).AssertProblem(ErrorCode.NoQuorum);
     }
 
     [Fact]
-    public async Task An_election_is_observed_as_it_is_and_as_it_changes()
+    public async Task Observing_an_election_sends_the_current_leader_and_each_change()
     {
         ScriptedWatches watches = new(_silo.Group);
         Task<EventReader> opening = EventReader.OpenAsync(_silo.Client, "/v1/elections/jobs/nightly?observe=true", "90");
@@ -282,7 +282,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Past_the_limit_of_streams_one_is_refused_and_an_ended_one_makes_room()
+    public async Task A_stream_beyond_the_limit_is_rejected_until_another_stream_ends()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         EventReader[] readers = await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => EventReader.OpenAsync(_silo.Client, Path)));
@@ -292,7 +292,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
 
         readers[0].Dispose();
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
-        // Its place is free a moment after its watch has ended.
+        // The slot is released shortly after the watch ends.
         using CancellationTokenSource patience = new(HttpTestSilo.Patience);
         HttpAnswer head;
         while ((head = await _silo.SendAsync("HEAD", Path)).Status == HttpStatusCode.TooManyRequests)
@@ -303,7 +303,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silent_stream_shows_that_it_is_there()
+    public async Task An_idle_stream_sends_keep_alive_comments()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path);
@@ -315,11 +315,11 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_stream_is_silent_for_less_than_fifteen_seconds_by_default() =>
+    public void The_default_keep_alive_interval_is_below_fifteen_seconds() =>
         Assert.True(new Coordinator.Silo.Http.HttpInterfaceOptions().StreamSilenceMax < TimeSpan.FromSeconds(15));
 
     [Fact]
-    public async Task A_client_that_does_not_read_is_not_read_for_and_is_cut_off()
+    public async Task A_client_that_does_not_read_causes_backpressure_and_is_disconnected()
     {
         WatchPage page = ScriptedWatches.Page(8, ScriptedWatches.Put("k", 7, new string('x', 1_000_000)));
         ScriptedWatches watches = new(_silo.Group) { Beginning = [.. Enumerable.Repeat(page, 500)] };
@@ -332,12 +332,12 @@ public sealed class HttpWatchTests : IAsyncLifetime
 
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
 
-        // What the two ends of the connection buffer: not half a gigabyte.
+        // Only as many pages are fetched as the connection can buffer, not all 500 MB.
         Assert.InRange(watches.Asked, 1, 100);
     }
 
     [Fact]
-    public async Task A_thousand_streams_that_are_abandoned_leave_nothing_behind()
+    public async Task A_thousand_abandoned_streams_leak_no_watches()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.StreamsMax = 40);
         ScriptedWatches watches = new(silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
@@ -353,7 +353,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silo_that_stops_ends_its_streams_by_name_and_at_once()
+    public async Task A_stopping_silo_ends_its_streams_immediately_with_a_Stopping_error()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path);

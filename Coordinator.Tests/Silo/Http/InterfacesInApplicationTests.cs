@@ -14,18 +14,20 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>The interfaces below a path of somebody's own application, which has other users and other limits.</summary>
+/// <summary>
+/// Tests the HTTP API when it is mounted under a path of an application that has its own users and limits.
+/// </summary>
 public sealed class InterfacesInApplicationTests
 {
     private const string UserHeader = "X-User";
     private const string OperatorToken = "crd_operator-of-this-test";
 
     [Fact]
-    public async Task An_application_takes_larger_uploads_than_the_interfaces()
+    public async Task The_applications_upload_limit_is_independent_of_the_API_limit()
     {
         await using WebApplication app = await StartAsync(_ => { });
         using HttpClient client = new() { BaseAddress = new Uri(app.Urls.Single()) };
-        // So that a refusal comes before the body.
+        // Let the rejection arrive before the body is sent.
         client.DefaultRequestHeaders.ExpectContinue = true;
         using ByteArrayContent upload = new(new byte[5_000_000]);
         Assert.Equal("5000000", await (await client.PostAsync("/upload", upload)).Content.ReadAsStringAsync());
@@ -34,7 +36,7 @@ public sealed class InterfacesInApplicationTests
     }
 
     [Fact]
-    public async Task Where_authentication_is_required_it_is_there_though_nobody_has_put_it_into_the_pipeline()
+    public async Task Required_authentication_is_enforced_even_without_the_authentication_middleware()
     {
         await using WebApplication app = await StartAsync(options =>
         {
@@ -45,7 +47,7 @@ public sealed class InterfacesInApplicationTests
         Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app));
         Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app, token: "crd_unknown"));
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, token: OperatorToken));
-        // Whom the application knows may have shown something that is for the application alone.
+        // A user whom the application has authenticated can send a token that is meant only for the application.
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera"));
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera", token: "the application's own"));
     }
@@ -55,7 +57,7 @@ public sealed class InterfacesInApplicationTests
     [InlineData(true, " ", true)]
     [InlineData(true, OperatorToken, false)]
     [InlineData(false, null, false)]
-    public async Task An_application_is_warned_that_whoever_it_lets_in_may_administer(bool requiresAuthentication, string? token, bool isWarned)
+    public async Task An_application_without_an_operator_token_is_warned_that_all_its_users_can_administer(bool requiresAuthentication, string? token, bool isWarned)
     {
         ConcurrentDictionary<int, int> events = new();
         using EventLog log = new(events);
@@ -66,7 +68,7 @@ public sealed class InterfacesInApplicationTests
     [Theory]
     [InlineData("")]
     [InlineData(" \n")]
-    public async Task An_operators_token_that_is_blank_is_nobodys(string blank)
+    public async Task A_blank_operator_token_authenticates_no_caller(string blank)
     {
         await using WebApplication app = await StartAsync(options =>
         {
@@ -78,7 +80,7 @@ public sealed class InterfacesInApplicationTests
     }
 
     [Fact]
-    public async Task A_proxy_may_take_a_prefix_off_whether_the_application_knows_it_or_not()
+    public async Task A_proxy_can_strip_a_path_prefix_with_or_without_a_forwarded_header()
     {
         await using WebApplication app = await StartAsync(_ => { });
         using HttpClient browser = new(new HttpClientHandler { AllowAutoRedirect = false }) { BaseAddress = new Uri(app.Urls.Single()) };
@@ -91,7 +93,9 @@ public sealed class InterfacesInApplicationTests
         Assert.Equal(HttpStatusCode.OK, (await browser.SendAsync(request)).StatusCode);
     }
 
-    /// <summary>As UseCoordinator prepares it, and without the call that finds out who calls.</summary>
+    /// <summary>
+    /// Starts an application that is configured as by <c>UseCoordinator</c>, but without the authentication middleware.
+    /// </summary>
     private static async Task<WebApplication> StartAsync(Action<HttpInterfaceOptions> configure, ILoggerFactory? log = null)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();

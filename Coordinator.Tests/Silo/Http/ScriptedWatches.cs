@@ -6,8 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Watches whose pages a test writes, one line of them for each watch in the order in which they were opened; and what the
-/// interface before them asks for.
+/// Fake watches whose pages the test writes, with one channel per watch in the order of opening. It also counts the
+/// pages that the HTTP API requests.
 /// </summary>
 internal sealed class ScriptedWatches
 {
@@ -17,13 +17,13 @@ internal sealed class ScriptedWatches
 
     public ScriptedWatches(HttpMemoryGateway group) => group.Watching = (_, abandoned) => YieldAsync(abandoned);
 
-    /// <summary>What every new watch yields at once.</summary>
+    /// <summary>The pages that every new watch yields immediately.</summary>
     public WatchPage[] Beginning { get; init; } = [];
 
-    /// <summary>How many pages were asked for, of all watches.</summary>
+    /// <summary>The total number of pages requested from all watches.</summary>
     public int Asked => Volatile.Read(ref _asked);
 
-    /// <summary>Watches that have been begun and not been disposed of.</summary>
+    /// <summary>The number of watches that have started and have not been disposed.</summary>
     public int Open => Volatile.Read(ref _open);
 
     public int Opened => _lines.Count;
@@ -51,10 +51,10 @@ internal sealed class ScriptedWatches
     public static ConfigEvent Deleted(string key, long revision) =>
         new() { Entry = new ConfigEntry { Key = key, ModifyRevision = revision } };
 
-    /// <summary>The next page of the watch that was opened as number <paramref name="watch"/>, from 0 on.</summary>
+    /// <summary>Queues the next page of the watch with the zero-based number <paramref name="watch"/>.</summary>
     public void Write(WatchPage page, int watch = 0) => _lines.ElementAt(watch).Writer.TryWrite(page);
 
-    /// <summary>Ends the watch without a last page, which no gateway should.</summary>
+    /// <summary>Ends the watch without a final page, which a real gateway must never do.</summary>
     public void Break(int watch = 0, Exception? failure = null) => _lines.ElementAt(watch).Writer.Complete(failure);
 
     private async IAsyncEnumerable<WatchPage> YieldAsync([EnumeratorCancellation] CancellationToken abandoned)

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Coordinator:Host = Orleans.</summary>
+/// <summary>Tests the options for <c>Coordinator:Host = Orleans</c>.</summary>
 public sealed class OrleansOptionTests
 {
     private const string Database = "Host=h;Database=coordinator";
@@ -34,7 +34,7 @@ public sealed class OrleansOptionTests
     [InlineData("Coordinator:Orleans:GatewayPort", "65536", "Coordinator:Orleans:GatewayPort")]
     [InlineData("Coordinator:Restore:File", "x", "makes no new cluster")]
     [InlineData("Coordinator:Cluster:SiloId", "silo1", "Coordinator:Host is Orleans")]
-    public void A_bad_option_of_the_Orleans_host_is_refused_by_name(string name, string value, string named)
+    public void An_invalid_Orleans_host_option_is_rejected_with_a_message_that_identifies_it(string name, string value, string named)
     {
         StartupException refused = Assert.Throws<StartupException>(() => Read(
             ("ConnectionStrings:Coordinator", Database), ("Coordinator:Host", "Orleans"), ("Coordinator:Join", "data"), (name, value)));
@@ -42,7 +42,7 @@ public sealed class OrleansOptionTests
     }
 
     [Fact]
-    public void Without_any_option_the_host_is_Orleans_and_finds_its_own_address_and_ports()
+    public void Without_options_the_host_is_Orleans_and_chooses_its_own_address_and_ports()
     {
         CoordinatorOptions options = Read();
         Assert.Equal((null, 0, 0), (options.Orleans!.Address, options.Orleans.SiloPort, options.Orleans.GatewayPort));
@@ -52,11 +52,11 @@ public sealed class OrleansOptionTests
     [Theory]
     [InlineData("orleans", true)]
     [InlineData("EMBEDDED", false)]
-    public void A_host_is_named_in_any_letter_case(string name, bool isOrleans) =>
+    public void The_host_name_is_case_insensitive(string name, bool isOrleans) =>
         Assert.Equal(isOrleans, Read(("Coordinator:Host", name)).Orleans is not null);
 
     [Fact]
-    public void An_address_alone_leaves_the_port_to_the_silo()
+    public void An_endpoint_without_a_port_lets_the_silo_choose_the_port()
     {
         CoordinatorOptions options = Read(("Coordinator:Orleans:Endpoint", "10.0.0.1"));
         Assert.Equal(("10.0.0.1", 0), ($"{options.Orleans!.Address}", options.Orleans.SiloPort));
@@ -76,7 +76,7 @@ public sealed class OrleansOptionTests
     }
 
     [Fact]
-    public async Task Whose_authority_signs_others_too_is_told_to_list_names()
+    public async Task A_shared_certificate_authority_without_certificate_names_produces_a_warning()
     {
         string folder = Directory.CreateTempSubdirectory("coordinator-").FullName;
         try
@@ -102,7 +102,7 @@ public sealed class OrleansOptionTests
     }
 
     [Fact]
-    public void Only_silos_of_Orleans_join_each_other()
+    public void The_join_option_is_rejected_for_the_embedded_host()
     {
         StartupException refused = Assert.Throws<StartupException>(
             () => Read(("Coordinator:Host", "Embedded"), ("Coordinator:Join", "data")));

@@ -4,10 +4,12 @@ using Coordinator.Silo.Orleans;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Two silos on one machine find ports of their own, and find them again.</summary>
+/// <summary>Tests that two silos on one machine choose different ports and reuse them after a restart.</summary>
 public sealed class SiloPortsTests : IDisposable
 {
-    /// <summary>Other tests and their silos take ports at the usual one meanwhile.</summary>
+    /// <summary>
+    /// A separate loopback address, because other tests and their silos take ports on the usual address concurrently.
+    /// </summary>
     private static readonly IPAddress Own = OperatingSystem.IsLinux() ? IPAddress.Parse("127.0.0.2") : IPAddress.Loopback;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("silo-ports-").FullName;
@@ -15,7 +17,7 @@ public sealed class SiloPortsTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Who_starts_meanwhile_waits_until_this_one_listens()
+    public async Task A_silo_that_starts_concurrently_waits_until_the_first_silo_is_listening()
     {
         SiloPorts first = await OpenAsync();
         Task<SiloPorts> next = OpenAsync();
@@ -29,7 +31,7 @@ public sealed class SiloPortsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_takes_the_ports_again_that_it_had()
+    public async Task A_restarted_silo_reuses_its_previous_ports()
     {
         SiloPorts first = await OpenAsync();
         first.TryOthers();
@@ -40,7 +42,7 @@ public sealed class SiloPortsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_port_that_somebody_else_has_by_now_is_exchanged_and_the_other_one_stays()
+    public async Task A_port_that_another_process_has_taken_is_replaced_and_the_other_port_is_kept()
     {
         SiloPorts first = await OpenAsync();
         first.Keep();
@@ -53,7 +55,7 @@ public sealed class SiloPortsTests : IDisposable
     }
 
     [Fact]
-    public async Task Ports_that_an_option_names_are_never_exchanged()
+    public async Task Explicitly_configured_ports_are_never_replaced()
     {
         SiloPorts given = await SiloPorts.ChooseAsync(_folder, Own, 1234, 5678, CancellationToken.None);
         Assert.False(given.TryOthers());
@@ -63,7 +65,7 @@ public sealed class SiloPortsTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task There_are_no_others_while_the_one_that_an_option_names_is_taken(bool isSilo)
+    public async Task No_other_ports_are_tried_while_the_configured_port_is_in_use(bool isSilo)
     {
         TcpListener stranger = new(Own, 0);
         stranger.Start();
@@ -72,7 +74,7 @@ public sealed class SiloPortsTests : IDisposable
         ports.EndTurn();
         Assert.False(ports.TryOthers());
         stranger.Dispose();
-        // A process that another test starts has the socket too, for a moment.
+        // A process that another test starts can briefly inherit the socket.
         await WireConnectionTests.WaitUntilAsync(ports.TryOthers);
         Assert.Equal(taken, isSilo ? ports.Silo : ports.Gateway);
     }
@@ -82,7 +84,7 @@ public sealed class SiloPortsTests : IDisposable
     [InlineData("11111")]
     [InlineData("x y")]
     [InlineData("0 70000")]
-    public async Task A_damaged_note_counts_as_none(string text)
+    public async Task A_corrupt_ports_file_is_ignored(string text)
     {
         SiloPorts fresh = await OpenAsync();
         fresh.EndTurn();

@@ -5,14 +5,14 @@ namespace Coordinator.Tests.Silo;
 public sealed class AnswerRoomTests
 {
     [Fact]
-    public async Task Whoever_asks_first_is_served_first_and_nobody_passes()
+    public async Task Waiters_get_capacity_in_arrival_order_and_none_passes_another()
     {
         AnswerRoom room = new(10);
         using AnswerRoom.Share first = room.Open(), large = room.Open(), small = room.Open();
         Assert.True(first.TryHave(6));
         Task waiting = large.HaveAsync(5, CancellationToken.None);
 
-        // There would be room for it, but then the large one could wait for ever.
+        // The small request would fit, but admitting it could starve the large one.
         Assert.False(small.TryHave(1));
         Task last = small.HaveAsync(1, CancellationToken.None);
         Assert.False(waiting.IsCompleted || last.IsCompleted);
@@ -25,7 +25,7 @@ public sealed class AnswerRoomTests
     }
 
     [Fact]
-    public async Task What_is_larger_than_all_the_room_is_served_alone()
+    public async Task A_request_larger_than_the_total_capacity_is_served_alone()
     {
         AnswerRoom room = new(10);
         using AnswerRoom.Share one = room.Open(), huge = room.Open();
@@ -38,7 +38,7 @@ public sealed class AnswerRoomTests
     }
 
     [Fact]
-    public async Task Whoever_stops_waiting_leaves_the_room_to_the_next()
+    public async Task A_canceled_waiter_leaves_the_capacity_to_the_next_waiter()
     {
         AnswerRoom room = new(10);
         using CancellationTokenSource leaving = new();

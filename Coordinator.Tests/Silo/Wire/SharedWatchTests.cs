@@ -10,16 +10,18 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Many watchers of one key.</summary>
+/// <summary>Tests many watchers of one key.</summary>
 public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedGroup>
 {
     private const int Many = 3 * SharedWatches.WatchersMin;
 
-    /// <summary>The smaller room takes a few pages: most watchers fall behind and join again, all the time.</summary>
+    /// <summary>
+    /// The smaller buffer holds only a few pages, so most watchers repeatedly fall behind and rejoin.
+    /// </summary>
     [Theory]
     [InlineData(1024 * 1024)]
     [InlineData(16 * 1024)]
-    public async Task Each_is_told_every_revision_once_and_in_order_while_others_come_and_go(int roomBytes)
+    public async Task Each_watcher_receives_every_revision_once_and_in_order_while_others_join_and_leave(int roomBytes)
     {
         const int Writes = 120;
         string key = $"shared/{roomBytes}";
@@ -30,7 +32,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         for (int version = 1; version <= Writes; version++)
         {
             Coordinator.Client.ConfigEntry put = await PutAsync(key, version);
-            // Some begin with this write and some with the next; each third leaves soon.
+            // Some watchers start at this write and some at the next. Every third watcher leaves early.
             for (int i = 0; i < (version == 1 ? Many : 1) && version < Writes - 10; i++)
             {
                 int skipped = watchers.Count % 2;
@@ -49,7 +51,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     }
 
     [Fact]
-    public async Task The_group_is_asked_once_for_all_of_one_identity_wherever_they_are_and_no_more_when_the_last_has_left()
+    public async Task Watchers_with_one_identity_share_one_group_watch_that_ends_when_the_last_leaves()
     {
         using Audience audience = new();
         Task[] following =
@@ -65,12 +67,14 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         Assert.All(audience.Asked, asked => Assert.True(asked.Abandoned.IsCancellationRequested));
     }
 
-    /// <summary>Asked for again it might be compacted by then.</summary>
+    /// <summary>
+    /// The pages are handed to the watchers because they might be compacted before they could be requested again.
+    /// </summary>
     [Theory]
     [InlineData("an error")]
     [InlineData("more than there is room for")]
     [InlineData("a revision of two pages")]
-    public async Task What_cannot_go_into_their_outboxes_at_once_each_is_given_to_send(string what)
+    public async Task Pages_that_cannot_be_queued_immediately_are_handed_to_each_watcher_to_send(string what)
     {
         WatchPage small = ScriptedWatches.Page(9, ScriptedWatches.Put("k", 8));
         WatchPage[] owed = what switch
@@ -92,7 +96,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     }
 
     [Fact]
-    public async Task They_outlast_a_time_without_a_leader()
+    public async Task Shared_watches_survive_a_period_without_a_leader()
     {
         using Audience audience = new();
         Task[] following = [.. Enumerable.Range(0, Many).Select(_ => audience.FollowAsync(new Identity()))];
@@ -110,7 +114,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         return (await served.Client.Configuration.GetAsync(key))!;
     }
 
-    /// <summary>Watchers of one key from revision 5 on, at a group whose pages the test writes.</summary>
+    /// <summary>Watchers of one key from revision 5, attached to a group whose pages the test writes.</summary>
     private sealed class Audience : IDisposable
     {
         private readonly SharedWatches _shared;
@@ -123,7 +127,8 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
 
         public CancellationTokenSource Abandoned { get; } = new();
 
-        /// <returns>Where he stands when he leaves, and what he has to send by himself.</returns>
+        /// <summary>Adds a watcher and follows the shared watch.</summary>
+        /// <returns>The watcher's position when it leaves, and the pages that it must send itself.</returns>
         public async Task<(Watch Next, WatchPage[] Owed)> FollowAsync(Identity who)
         {
             Watch watch = new() { Config = new WatchConfig { Key = "k", FromRevision = 5 } };

@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A bad frame for each thing that a frame can ask for: answered by name, nothing gets through, and the connection goes
-/// on. Whatever is added to the contracts has to be added here.
+/// Sends an invalid frame for every kind of request. Each gets a specific error code, none reaches the group, and the
+/// connection stays open. Every request that is added to the contracts must also be added here.
 /// </summary>
 public sealed class WireBadInputTests : IAsyncLifetime
 {
@@ -84,7 +84,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public void Each_operation_query_and_request_has_a_bad_one()
+    public void Every_command_query_and_cluster_request_has_an_invalid_example()
     {
         Assert.Equal(
             Cases<Command.OperationOneofCase>(), BadCommands.Select(command => command.OperationCase).Order());
@@ -94,7 +94,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Each_bad_request_is_answered_by_name_and_the_connection_goes_on()
+    public async Task Each_invalid_request_gets_an_error_code_and_the_connection_stays_open()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long id = 0;
@@ -120,7 +120,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_group_is_described_and_changed_over_the_wire()
+    public async Task A_group_can_be_described_and_changed_over_the_wire()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         ClusterRequest remove = new() { RemovePeer = new RemovePeer { PeerId = 4 } };

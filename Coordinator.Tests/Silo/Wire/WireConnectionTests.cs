@@ -8,7 +8,9 @@ namespace Coordinator.Tests.Silo;
 
 public sealed class WireConnectionTests : IAsyncLifetime
 {
-    /// <summary>What a silo that stops gives the answers under way, and a busy machine may take longer for.</summary>
+    /// <summary>
+    /// The grace period that a stopping silo gives responses in progress, which can take longer on a busy machine.
+    /// </summary>
     internal static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
 
     private HttpTestSilo _silo = null!;
@@ -18,7 +20,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_hello_is_answered_by_a_welcome()
+    public async Task A_hello_gets_a_welcome()
     {
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         Welcome welcome = await client.GreetAsync();
@@ -27,7 +29,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Commands_queries_and_keep_alives_are_answered_under_their_ids()
+    public async Task Responses_to_commands_queries_and_keep_alives_carry_their_correlation_ids()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await CreateSessionAsync(client, 1);
@@ -44,7 +46,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_megabyte_goes_there_and_back()
+    public async Task A_one_megabyte_value_makes_a_round_trip()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         byte[] value = new byte[Limits.ValueBytesMax];
@@ -64,7 +66,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_abandoned_request_is_no_longer_waited_for_and_its_id_is_free_again()
+    public async Task An_abandoned_request_stops_waiting_and_its_id_can_be_reused()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long holder = await CreateSessionAsync(client, 1), waiter = await CreateSessionAsync(client, 2);
@@ -78,7 +80,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
         ServerFrame next = await client.AskAsync(Get(5));
         Assert.Equal(5, next.CorrelationId);
         Assert.Equal(4, (await client.AskAsync(Get(4))).CorrelationId);
-        // Of something that is not open there is nothing to abandon.
+        // Abandoning a request that is not open has no effect.
         await client.SendAsync(new ClientFrame { CorrelationId = 77, Abandon = new Abandon() });
         Assert.Equal(6, (await client.AskAsync(Get(6))).CorrelationId);
     }
@@ -86,7 +88,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_connection_that_ends_abandons_its_waits_and_watches(bool closes)
+    public async Task Closing_a_connection_abandons_its_waits_and_watches(bool closes)
     {
         WireTestClient client = await _silo.ConnectAsync();
         long holder = await CreateSessionAsync(client, 1), waiter = await CreateSessionAsync(client, 2);
@@ -124,7 +126,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silo_that_stops_says_goodbye_answers_what_is_under_way_and_closes()
+    public async Task A_stopping_silo_sends_goodbye_completes_pending_requests_and_closes()
     {
         PatientTime time = new(AnswerGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
@@ -147,7 +149,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_plain_request_to_the_WebSockets_path_is_told_so()
+    public async Task A_plain_HTTP_request_to_the_WebSocket_path_gets_Upgrade_Required()
     {
         HttpAnswer answer = await _silo.SendAsync("GET", "/v1/connect");
         Assert.Equal(HttpStatusCode.UpgradeRequired, answer.Status);
@@ -156,7 +158,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_command_that_breaks_a_rule_is_answered_by_name_and_the_connection_goes_on()
+    public async Task An_invalid_command_gets_an_error_code_and_the_connection_stays_open()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         (Command Command, ErrorCode Code)[] bad =
@@ -189,7 +191,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_caller_is_never_the_clients_own_word()
+    public async Task The_caller_field_that_a_client_sends_is_ignored()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         ClientFrame put = Put(1, [1]);

@@ -7,7 +7,9 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Damaged messages, thousands of them, against a real server: each is answered, or refused by name.</summary>
+/// <summary>
+/// Sends thousands of corrupted messages to a real server. Each must get a response or a rejection with an error code.
+/// </summary>
 public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private HttpTestSilo _silo = null!;
@@ -19,7 +21,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
     [Theory]
     [InlineData(11)]
     [InlineData(12)]
-    public async Task Damaged_frames_are_answered_or_refused_by_name(int seed)
+    public async Task Corrupted_frames_get_a_response_or_a_rejection_with_an_error_code(int seed)
     {
         output.WriteLine($"seed {seed}");
         Random random = new(seed);
@@ -28,7 +30,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
         for (int i = 0; i < 1000; i++)
         {
             await client.SendMessageAsync(Damage(Message(i + 1, random), random));
-            // A marker whose answer shows that the message before it was digested.
+            // The response to this marker shows that the preceding message was processed.
             long marker = 1_000_000_000 + i;
             await SendMarkerAsync(client, marker);
             if (await EndsByNameAsync(client, marker))
@@ -43,8 +45,8 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
             }
         }
         client.Dispose();
-        output.WriteLine($"{answered} messages answered, {refused} refused");
-        Assert.True(answered > 100 && refused > 100, $"{answered} answered, {refused} refused: the damage is one-sided");
+        output.WriteLine($"{answered} messages accepted, {refused} rejected");
+        Assert.True(answered > 100 && refused > 100, $"{answered} accepted, {refused} rejected: the corruption does not exercise both outcomes");
     }
 
     private static async Task SendMarkerAsync(WireTestClient client, long marker)
@@ -55,11 +57,15 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
         }
         catch (WebSocketException)
         {
-            // It has been refused already; what was sent before that is still to be read.
+            // The connection has already been rejected, but the earlier frames can still be read.
         }
     }
 
-    /// <returns>False when the marker was answered, true when the connection ended with a failure that has a code.</returns>
+    /// <summary>Reads frames until the marker's response or a failure arrives.</summary>
+    /// <returns>
+    /// <see langword="false"/> if the marker got a response, or <see langword="true"/> if the connection ended with an
+    /// error code.
+    /// </returns>
     private static async Task<bool> EndsByNameAsync(WireTestClient client, long marker)
     {
         ServerFrame? frame = await client.ReceiveAsync();
@@ -78,7 +84,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
                 return false;
             frame = await client.ReceiveAsync();
         }
-        Assert.Fail("The silo closed without saying why.");
+        Assert.Fail("The silo closed the connection without a failure frame.");
         return true;
     }
 
@@ -134,7 +140,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
                 random.NextBytes(message.AsSpan(random.Next(message.Length)));
                 return message;
             default:
-                // Inside a frame only, its length right: what is damaged is the protobuf.
+                // Corrupt only the protobuf payload and keep the frame length intact.
                 int length = BinaryPrimitives.ReadInt32LittleEndian(message);
                 if (length > 0)
                     message[FrameLimits.HeaderBytes + random.Next(length)] = (byte)random.Next(256);

@@ -31,7 +31,7 @@ public sealed class WireLimitTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(UnusableFirstFrames))]
-    public async Task A_connection_that_does_not_begin_with_a_good_hello_is_refused(string why, ClientFrame frame)
+    public async Task A_connection_that_does_not_start_with_a_valid_hello_is_rejected(string why, ClientFrame frame)
     {
         Assert.NotEmpty(why);
         using WireTestClient client = new(await _silo.OpenSocketAsync());
@@ -40,7 +40,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_connection_that_says_nothing_is_closed()
+    public async Task A_connection_that_sends_nothing_is_closed()
     {
         await using HttpTestSilo silo = await StartImpatientAsync();
         using WireTestClient client = new(await silo.OpenSocketAsync());
@@ -48,7 +48,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_connection_whose_client_answers_no_ping_is_closed()
+    public async Task A_connection_whose_client_does_not_respond_to_pings_is_closed()
     {
         await using HttpTestSilo silo = await StartImpatientAsync();
         using TcpClient tcp = new();
@@ -58,7 +58,7 @@ public sealed class WireLimitTests : IAsyncLifetime
             $"GET /v1/connect HTTP/1.1\r\nHost: 127.0.0.1:{silo.Address.Port}\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
             + "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"));
         byte[] hello = new ClientFrame { Hello = new Hello { ProtocolVersion = 1 } }.ToByteArray();
-        // A final binary frame, masked with zeros: what a client has to send, written by hand.
+        // A raw final binary frame with a zero mask, because a client must mask its frames.
         await stream.WriteAsync(new byte[]
             { 0x82, (byte)(0x80 | (hello.Length + FrameLimits.HeaderBytes)), 0, 0, 0, 0, (byte)hello.Length, 0, 0, 0 });
         await stream.WriteAsync(hello);
@@ -71,7 +71,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         }
         catch (IOException)
         {
-            // Reset: closed as well.
+            // A reset also counts as closed.
         }
         Assert.Contains("silo-1", Encoding.Latin1.GetString(received.ToArray()), StringComparison.Ordinal);
     }
@@ -87,7 +87,7 @@ public sealed class WireLimitTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(UnusableFrames))]
-    public async Task A_frame_that_breaks_the_protocol_ends_the_connection_by_name(string why, ClientFrame[] frames)
+    public async Task A_frame_that_violates_the_protocol_ends_the_connection_with_an_error_code(string why, ClientFrame[] frames)
     {
         Assert.NotEmpty(why);
         using WireTestClient other = await _silo.ConnectAsync();
@@ -98,7 +98,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_correlation_id_that_is_open_may_not_be_used_again()
+    public async Task The_correlation_id_of_an_open_request_cannot_be_reused()
     {
         _silo.Group.Executing = async (_, abandoned) =>
         {
@@ -112,7 +112,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_text_message_is_refused()
+    public async Task A_text_message_is_rejected()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendMessageAsync("hello"u8.ToArray(), WebSocketMessageType.Text);
@@ -120,7 +120,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_message_of_exactly_the_limit_is_read_and_a_byte_more_is_refused()
+    public async Task A_message_at_the_size_limit_is_read_and_one_byte_more_is_rejected()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         byte[] message = FullMessage();
@@ -132,7 +132,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_request_over_the_limit_is_refused_while_it_arrives()
+    public async Task An_oversized_request_is_rejected_while_its_fragments_arrive()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         ByteString piece = ByteString.CopyFrom(new byte[FrameLimits.FragmentDataBytesMax]);
@@ -142,7 +142,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Past_the_limit_of_open_requests_one_is_refused_at_once_and_keep_alives_are_not()
+    public async Task A_request_beyond_the_open_request_limit_is_rejected_immediately_but_keep_alives_are_not()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
@@ -163,7 +163,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waits_keep_out_neither_the_release_that_they_wait_for_nor_their_own_cancels()
+    public async Task Waits_at_the_limit_do_not_block_releases_or_their_own_cancels()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
@@ -187,7 +187,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Other_requests_do_not_keep_out_a_release()
+    public async Task Other_requests_at_the_limit_do_not_block_a_release()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
@@ -205,7 +205,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Past_the_limit_of_sessions_a_keep_alive_is_refused_by_name()
+    public async Task A_keep_alive_beyond_the_session_limit_is_rejected_with_TooManySessions()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 1; i <= 2; i++)
@@ -215,7 +215,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Sessions_that_the_client_has_ended_take_no_place()
+    public async Task Sessions_that_the_client_has_ended_do_not_count_toward_the_limit()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 1; i <= 9; i += 3)
@@ -231,7 +231,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Sessions_that_are_not_there_take_no_place()
+    public async Task Unknown_sessions_do_not_count_toward_the_limit()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 1; i <= 10; i++)
@@ -240,7 +240,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task More_reads_at_once_than_may_wait_are_all_answered()
+    public async Task All_reads_get_a_response_even_if_their_responses_exceed_the_outgoing_buffer()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.OutgoingBytesMax = 4 * 1024 * 1024);
         using WireTestClient client = await silo.ConnectAsync();
@@ -254,12 +254,12 @@ public sealed class WireLimitTests : IAsyncLifetime
         while (answered.Count < 49)
             answered.Add((await client.ReceiveAsync())!.CorrelationId);
         Assert.Equal([3L, .. Enumerable.Range(10, 48)], answered.Order());
-        // Those for which there was no room were done once more, and not again and again.
+        // Reads that did not fit were repeated once, not indefinitely.
         Assert.InRange(silo.Group.Asked.Count, 49, 2 * 48);
     }
 
     [Fact]
-    public async Task An_answer_that_no_client_takes_is_refused_and_the_connection_goes_on()
+    public async Task A_response_too_large_for_any_client_is_rejected_and_the_connection_stays_open()
     {
         LockInfo huge = new() { Name = "s", Holders = { Enumerable.Repeat(new LockHolder { Label = new string('l', 1000) }, 9000) } };
         _silo.Group.Querying = query => Task.FromResult(query.GetLock is null ? new QueryAnswer() : new QueryAnswer { Locks = { huge } });
@@ -270,7 +270,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_that_reads_is_done_when_there_is_room_for_what_it_reads()
+    public async Task A_transaction_that_reads_is_executed_only_when_its_response_fits_in_the_buffer()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.OutgoingBytesMax = 2 * Limits.TransactionAnswerBytesMax);
         TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -289,12 +289,12 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_never_reads_loses_its_connection_and_slows_nobody()
+    public async Task A_client_that_never_reads_is_disconnected_and_does_not_slow_other_clients()
     {
         using WireTestClient other = await _silo.ConnectAsync();
         await other.AskAsync(WireConnectionTests.Put(1, new byte[Limits.ValueBytesMax]));
         using WireTestClient client = await _silo.ConnectAsync();
-        // It asks for megabytes and never takes one: sooner or later its own requests have nowhere to go.
+        // The client requests megabytes and reads none of them, so eventually its own sends fail.
         await Assert.ThrowsAnyAsync<Exception>(async () =>
         {
             for (int i = 1; i < 100_000; i++)
@@ -319,7 +319,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         options.PingTimeout = TimeSpan.FromSeconds(1);
     });
 
-    // Two frames of the largest size, header and all, fill a message.
+    // Two frames of the maximum size, including their headers, fill one message.
     private static byte[] FullMessage()
     {
         OutgoingFrames frames = new();

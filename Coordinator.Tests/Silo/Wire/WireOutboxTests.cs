@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Silo;
 public sealed class WireOutboxTests
 {
     [Fact]
-    public async Task Answers_that_gather_while_a_message_is_sent_share_the_next_one()
+    public async Task Responses_queued_during_a_send_are_batched_into_the_next_message()
     {
         using HeldSocket socket = new();
         using WireOutbox outbox = new(socket, new HttpInterfaceOptions());
@@ -31,7 +31,7 @@ public sealed class WireOutboxTests
     }
 
     [Fact]
-    public async Task What_is_small_passes_the_answers_to_reads_that_wait()
+    public async Task A_small_response_passes_queued_read_responses()
     {
         using HeldSocket socket = new();
         using WireOutbox outbox = new(socket, new HttpInterfaceOptions());
@@ -60,7 +60,7 @@ public sealed class WireOutboxTests
         return [.. frames.Select(frame => frame.CorrelationId)];
     }
 
-    /// <summary>Every send waits until the test lets it finish.</summary>
+    /// <summary>A socket whose sends block until the test lets them finish.</summary>
     private sealed class HeldSocket : WebSocket
     {
         private readonly Channel<byte[]> _sent = Channel.CreateUnbounded<byte[]>();

@@ -4,7 +4,7 @@ using Coordinator.Contracts.Framing;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>A client that speaks frames, without any of the real client's rules.</summary>
+/// <summary>A client that sends and receives raw frames, without any of the real client's logic.</summary>
 internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
 {
     private readonly byte[] _buffer = new byte[Limits.MessageBytesMax];
@@ -22,7 +22,7 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
         return (await ReceiveAsync())!.Welcome;
     }
 
-    /// <summary>Sends the frames, together where they fit.</summary>
+    /// <summary>Sends the frames, batching them into as few messages as possible.</summary>
     public async Task SendAsync(params ClientFrame[] frames)
     {
         foreach (ClientFrame frame in frames)
@@ -44,7 +44,8 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
         return (await ReceiveAsync())!;
     }
 
-    /// <returns>The next frame; null when the silo has closed.</returns>
+    /// <summary>Receives a frame.</summary>
+    /// <returns>The next frame, or <see langword="null"/> if the silo has closed the connection.</returns>
     public async Task<ServerFrame?> ReceiveAsync()
     {
         using CancellationTokenSource patience = new(HttpTestSilo.Patience);
@@ -67,7 +68,7 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
         return _received.Dequeue();
     }
 
-    /// <summary>The silo refuses the connection: one failure by name, then a close.</summary>
+    /// <summary>Asserts that the silo rejects the connection with one failure frame and then closes it.</summary>
     public async Task<ServerFrame> AssertRefusedAsync(ErrorCode code, WebSocketCloseStatus status)
     {
         ServerFrame? frame = await ReceiveAsync();

@@ -13,7 +13,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Pages_arrive_in_order_under_their_id_until_one_with_an_error()
+    public async Task Pages_arrive_in_order_with_the_watch_id_until_a_page_has_an_error()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -33,12 +33,12 @@ public sealed class WireWatchTests : IAsyncLifetime
             Assert.Equal(new ServerFrame { CorrelationId = 5, WatchPage = page }, await client.ReceiveAsync());
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
 
-        // It has ended: the id is free.
+        // The watch has ended, so its ID can be reused.
         Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
     }
 
     [Fact]
-    public async Task A_session_is_observed_like_anything_else()
+    public async Task A_session_can_be_observed_like_any_other_watch()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -52,13 +52,14 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_abandoned_watch_gets_no_answer_ends_and_frees_its_id_and_its_place_at_once()
+    public async Task An_abandoned_watch_ends_without_a_response_and_frees_its_id_and_slot_immediately()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 0; i < 50; i++)
         {
-            // Of another key each time: with those that are still ending, watchers of one key may be enough to share a watch.
+            // Use a different key each time. Together with watches that are still ending, the watchers of one key could
+            // be numerous enough to share a watch.
             await client.SendAsync(Config(1, $"k{i}"), Config(2, $"k{i}"), Config(3, $"k{i}"));
             for (int page = 0; page < 3; page++)
                 Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.WatchPage.Error);
@@ -70,7 +71,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Past_the_limit_of_watches_one_is_refused_and_requests_are_not()
+    public async Task A_watch_beyond_the_limit_is_rejected_but_requests_are_not()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -83,14 +84,14 @@ public sealed class WireWatchTests : IAsyncLifetime
         Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
 
         await client.SendAsync(Abandon(2), Config(6));
-        // The abandoned one has freed its place at once, and is disposed of a moment later.
+        // The abandoned watch frees its slot immediately and is disposed shortly afterward.
         await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 4 && watches.Open == 3);
         Assert.Equal(ErrorCode.TooManyWatches, (await client.AskAsync(Config(7))).WatchPage.Error);
         Assert.Equal(3, watches.Open);
     }
 
     [Fact]
-    public async Task The_id_of_an_open_watch_may_not_be_used_again()
+    public async Task The_id_of_an_open_watch_cannot_be_reused()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -118,7 +119,7 @@ public sealed class WireWatchTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(BadWatches))]
-    public async Task A_bad_watch_is_answered_by_name_and_the_connection_goes_on(string why, Watch watch, ErrorCode code)
+    public async Task An_invalid_watch_gets_an_error_code_and_the_connection_stays_open(string why, Watch watch, ErrorCode code)
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -132,7 +133,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     [Theory]
     [InlineData(0)]
     [InlineData(-1)]
-    public async Task A_watch_has_a_positive_correlation_id(long correlationId)
+    public async Task A_watch_requires_a_positive_correlation_id(long correlationId)
     {
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(correlationId));
@@ -140,7 +141,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_that_breaks_in_the_silo_is_told_so()
+    public async Task A_watch_that_fails_in_the_silo_ends_with_an_internal_error()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -157,7 +158,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_does_not_read_is_not_read_for_and_then_loses_its_connection()
+    public async Task The_silo_stops_fetching_pages_for_a_client_that_does_not_read_and_then_disconnects_it()
     {
         await using HttpTestSilo silo = await StartAsync(TimeSpan.FromSeconds(3));
         ScriptedWatches watches = new(silo.Group)
@@ -172,13 +173,13 @@ public sealed class WireWatchTests : IAsyncLifetime
         Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
 
-        // What the two ends of the connection buffer, a bound of 1 MiB, and a page in the hand of each: not 160 MB a watch.
+        // Only the socket buffers, the 1 MiB bound and one page per watch are fetched, not 160 MB per watch.
         Assert.InRange(watches.Asked, 1, 200);
         Assert.Equal(2, (await other.AskAsync(WireConnectionTests.Get(2))).CorrelationId);
     }
 
     [Fact]
-    public async Task An_answer_passes_the_pages_that_wait()
+    public async Task A_response_passes_queued_watch_pages()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -187,7 +188,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
         await client.SendAsync(Config(2));
-        // Until nothing moves any more: all that can be buffered is, and the outbox is at its bound.
+        // Wait until progress stops, which means that all buffers are full and the outbox is at its bound.
         int asked = -1;
         for (int still = 0; still < 10 || asked < 50; still++)
         {
@@ -197,14 +198,15 @@ public sealed class WireWatchTests : IAsyncLifetime
             await Task.Delay(100);
         }
         await client.SendAsync(WireConnectionTests.KeepAlive(3, session), WireConnectionTests.Get(4));
-        // The silo has come to the request behind it: the answer waits.
+        // The silo has reached the following request, so the keep-alive response is queued.
         await WireConnectionTests.WaitUntilAsync(() => _silo.Group.Asked.Any(query => query.GetConfig is not null));
 
-        // What was sent before it is on its way. Of the megabyte that waits in the outbox, at most a message or two is.
+        // Pages that were already sent arrive first. At most one or two messages of the megabyte in the outbox precede
+        // the response.
         int pages = 0;
         while ((await client.ReceiveAsync())!.BodyCase != ServerFrame.BodyOneofCase.KeepAlive)
             pages++;
-        Assert.True(pages <= asked - 1024 * 1024 / 20_100 + 8, $"{pages} pages came before the answer, of {asked} asked for");
+        Assert.True(pages <= asked - 1024 * 1024 / 20_100 + 8, $"{pages} of the {asked} fetched pages arrived before the response");
     }
 
     [Fact]
@@ -223,7 +225,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_connection_that_ends_ends_its_watches(bool closes)
+    public async Task Closing_a_connection_ends_its_watches(bool closes)
     {
         ScriptedWatches watches = new(_silo.Group);
         WireTestClient client = await _silo.ConnectAsync();
@@ -238,7 +240,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silo_that_stops_says_goodbye_ends_its_watches_and_takes_no_new_ones()
+    public async Task A_stopping_silo_sends_goodbye_ends_its_watches_and_accepts_no_new_ones()
     {
         PatientTime time = new(WireConnectionTests.AnswerGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
@@ -266,7 +268,11 @@ public sealed class WireWatchTests : IAsyncLifetime
         await stopped.WaitAsync(TimeSpan.FromSeconds(60));
     }
 
-    /// <param name="pingTimeout">And no pings meanwhile: these clients answer one only while they wait for something.</param>
+    /// <summary>
+    /// Starts a silo with low limits and a long ping interval, because these clients respond to pings only while they
+    /// are receiving.
+    /// </summary>
+    /// <param name="pingTimeout">The time after which an unresponsive client is disconnected.</param>
     private static Task<HttpTestSilo> StartAsync(TimeSpan pingTimeout) => HttpTestSilo.StartAsync(options =>
     {
         options.WatchesPerConnectionMax = 3;

@@ -29,7 +29,8 @@ internal sealed partial class ModelStorage
             case ScriptStep.WritesKilled writes:
                 return Kill(writes.Sending);
             case ScriptStep.WritesOvertaken writes:
-                // The statement checks the row that it has locked: as if it had been sent after the other had taken it.
+                // The statement checks the row after locking it, so it behaves as if it had been sent after the
+                // takeover.
                 StepResult taken = Settle(Begin(writes.Taking));
                 return Settle(Begin(writes.Sending, StorageFaults.None)).And(taken);
             case ScriptStep.WritesWhileTaken writes:
@@ -68,7 +69,7 @@ internal sealed partial class ModelStorage
     {
         List<Pending<WriteOutcome>> pending = BeginCommit(sending);
         _events.RunUntil(_events.NowUs + BegunUs);
-        // An outage of no length: it ends what is under way.
+        // A zero-length outage aborts the statements in progress.
         _database.GoDown();
         _database.ComeUp();
         return Settle(pending);

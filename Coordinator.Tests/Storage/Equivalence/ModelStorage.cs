@@ -5,10 +5,11 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>The simulator's database, on virtual time.</summary>
+/// <summary>Runs scripts on the simulator's database model, in virtual time.</summary>
 internal sealed partial class ModelStorage : IScriptedStorage
 {
-    // A healthy database's delays add up to less; a steered commit takes longer, the next step comes after both.
+    // A healthy database's delays total less than BegunUs. A held commit takes longer, and the next step starts after
+    // both.
     private const long BegunUs = 400;
     private const long CommitUs = 10_000;
     private const long SettledUs = 50_000;
@@ -182,7 +183,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
     private T Settle<T>(Pending<T> pending)
     {
         _events.RunUntil(_events.NowUs + SettledUs, () => pending.IsAnswered);
-        return pending.IsAnswered ? pending.Value! : throw new InvalidOperationException("The model does not answer.");
+        return pending.IsAnswered ? pending.Value! : throw new InvalidOperationException("The model did not respond.");
     }
 
     private sealed class Pending<T>
@@ -191,7 +192,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
 
         public T? Value { get; private set; }
 
-        /// <summary>The first counts: a planted bug answers twice.</summary>
+        /// <summary>Records the first response only, because a planted bug responds twice.</summary>
         public void Answer(T value)
         {
             if (IsAnswered)

@@ -148,7 +148,9 @@ internal sealed partial class PostgresStorage
         return Result(await TakeAsync(taking));
     }
 
-    /// <summary>Until the write waits where writes are held, or has ended because it was not admitted.</summary>
+    /// <summary>
+    /// Starts a write and waits until it blocks at the hold point or completes because it was not admitted.
+    /// </summary>
     private async Task<Task<WriteOutcome>> BeginAsync(Sending sending)
     {
         ScriptClient client = ClientOf(sending);

@@ -7,7 +7,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>A real PostgreSQL, through the product's own storage code.</summary>
+/// <summary>Runs scripts on a real PostgreSQL server through the product's storage code.</summary>
 internal sealed partial class PostgresStorage(
     PostgresServer server, string database, SteeredServer steered, IReadOnlyList<ScriptClient> clients,
     IReadOnlyList<PeerKey> peers) : IScriptedStorage, IAsyncDisposable
@@ -186,7 +186,9 @@ internal sealed partial class PostgresStorage(
         return Result(await taken);
     }
 
-    /// <summary>Until one more of the client's sessions waits for a lock, or <paramref name="end"/> has come.</summary>
+    /// <summary>
+    /// Waits until one more of the client's sessions is waiting for a lock, or until <paramref name="end"/> completes.
+    /// </summary>
     private Task UntilWaitsAsync(ScriptClient client, long before, Task end) =>
         ScriptClient.UntilAsync(async () => end.IsCompleted || await steered.WaitingAsync(client.Name) > before);
 
@@ -234,7 +236,7 @@ internal sealed partial class PostgresStorage(
         Break();
         await (isKilled ? server.KillAsync() : server.StopAsync());
         await steered.DisposeAsync();
-        // What is still open finds its server gone: what comes next isn't sent at all.
+        // Make the open connections fail now, so that later writes are never sent.
         foreach (ScriptClient client in clients)
             await client.DropWriterAsync();
     }

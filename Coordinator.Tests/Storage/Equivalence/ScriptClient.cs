@@ -6,7 +6,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>What a client's connections hold back.</summary>
+/// <summary>The traffic that a client's proxy holds back.</summary>
 internal enum Held
 {
     Nothing,
@@ -15,15 +15,15 @@ internal enum Held
 }
 
 /// <summary>
-/// One silo's storage, behind a proxy of its own. Invariant: what a step holds or cuts is a connection that was open and
-/// answered before the step.
+/// One silo's storage behind its own proxy. A step holds or cuts only connections that were open and responsive before
+/// the step.
 /// </summary>
 internal sealed class ScriptClient(string name, PeerDatabase database, PostgresProxy proxy)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private static readonly PeerKey Nobody = new(int.MaxValue, new PeerId(1));
 
-    // The pool hands out idle connections in turn; a script's client never has more of them.
+    // The pool hands out idle connections in rotation, and a script's client never has more than this many.
     private const int IdleMax = 3;
 
     private bool _writes;
@@ -33,21 +33,24 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
 
     public PeerDatabase Database => database;
 
-    /// <summary>The connections that are open now are gone, what they held with them.</summary>
+    /// <summary>Closes all open connections and discards their held traffic.</summary>
     public void Break()
     {
         proxy.CutClients();
         Forget();
     }
 
-    /// <summary>Cut, while the server goes on with what it has, or gets what is held.</summary>
+    /// <summary>
+    /// Cuts the client side of the connections. The server continues with what it has received and can still receive
+    /// held requests.
+    /// </summary>
     public void Abandon()
     {
         proxy.CutClients();
         _writes = _reads = false;
     }
 
-    /// <summary>Closes the server's side of what was abandoned.</summary>
+    /// <summary>Closes the server side of abandoned connections.</summary>
     public void Forget()
     {
         proxy.DiscardCut();
@@ -56,10 +59,10 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
 
     public void WriterWasLost() => _writes = false;
 
-    /// <summary>Lets a broken connection fail, so that the next write meets none.</summary>
+    /// <summary>Makes a broken writer connection fail, so that the next write does not use it.</summary>
     public Task DropWriterAsync() => WriteNobodyAsync();
 
-    /// <summary>The held requests arrive, and are answered.</summary>
+    /// <summary>Delivers the held requests and waits for the server's response.</summary>
     public async Task LandAsync()
     {
         long answered = proxy.AnsweredBytes;
@@ -83,7 +86,10 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         }
     }
 
-    /// <summary>Asked anew each time: what is idle in the pool may have been killed, or taken by the writer, since.</summary>
+    /// <summary>
+    /// Ensures that the pool's connections work. It probes on every call, because an idle connection may have been
+    /// killed or taken by the writer.
+    /// </summary>
     public async Task ReadyToTakeAsync()
     {
         for (int answered = 0; answered < IdleMax;)
@@ -94,7 +100,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         }
     }
 
-    /// <summary>Asks over a connection that breaks before the request arrives, or before the answer does.</summary>
+    /// <summary>Sends a request over a connection that breaks before the request or its response arrives.</summary>
     public async Task<T> UnansweredAsync<T>(bool isExecuted, Func<Task<T>> ask)
     {
         Func<Task> arrived = Hold(isExecuted ? Held.Answers : Held.Requests);
@@ -104,8 +110,8 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         return await answer;
     }
 
-    /// <summary>Holds from now on.</summary>
-    /// <returns>Waits until something is held.</returns>
+    /// <summary>Starts holding traffic.</summary>
+    /// <returns>A function that waits until some traffic is held.</returns>
     public Func<Task> Hold(Held held)
     {
         Func<Task> arrives = Arrival(held);
@@ -121,7 +127,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         return arrives;
     }
 
-    /// <summary>Sends writes in one statement, and returns when what is to be held of it is held.</summary>
+    /// <summary>Sends writes in one statement, and returns when the selected traffic is held.</summary>
     public async Task<Task<WriteOutcome>[]> SendAsync(Sending sending, Held held)
     {
         await ReadyToWriteAsync();
@@ -133,7 +139,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
             return write;
         }
 
-        // What comes while a statement is on its way is gathered for the next.
+        // Writes that arrive while a statement is in flight are batched into the next statement.
         Func<Task> gathering = Hold(Held.Answers);
         Task<WriteOutcome> first = WriteNobodyAsync();
         await gathering();
@@ -165,13 +171,13 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         };
     }
 
-    /// <summary>Waits for a condition; missing evidence fails the test.</summary>
+    /// <summary>Waits for a condition, and fails the test on timeout.</summary>
     public static async Task UntilAsync(Func<Task<bool>> condition)
     {
         long started = Stopwatch.GetTimestamp();
         while (!await condition())
         {
-            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"Not seen in {Patience}.");
+            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"The condition was not met within {Patience}.");
             await Task.Delay(1);
         }
     }

@@ -2,10 +2,12 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>An activation, or with <paramref name="From"/> a re-activation, by one of the script's clients.</summary>
+/// <summary>
+/// An activation by one of the script's clients, or a reactivation if <paramref name="From"/> is set.
+/// </summary>
 internal sealed record Taking(int Client, PeerKey Key, Acknowledged? From);
 
-/// <summary>What a re-activation says that it had (rule 4).</summary>
+/// <summary>The last acknowledged state that a reactivation claims (rule 4).</summary>
 internal sealed record Acknowledged(long Epoch, long WriteSeq);
 
 /// <summary>Writes that one client sends in one statement.</summary>
@@ -15,8 +17,8 @@ internal sealed record Sending(int Client, IReadOnlyList<PeerWrite> Writes)
 }
 
 /// <summary>
-/// One step of a script, a closed set. Invariant: the step says itself which of its possible ends comes, so that the
-/// model and PostgreSQL can be driven to the same one.
+/// The closed set of script steps. Each step specifies its own outcome, so that the model and PostgreSQL can be driven
+/// to the same result.
 /// </summary>
 internal abstract record ScriptStep
 {
@@ -26,48 +28,56 @@ internal abstract record ScriptStep
 
     internal sealed record Takes(Taking Taking) : ScriptStep;
 
-    /// <summary>It waits for a row that somebody else has locked, until that one lets go.</summary>
+    /// <summary>An activation that waits until another session releases the row lock.</summary>
     internal sealed record TakesLocked(Taking Taking) : ScriptStep;
 
-    /// <summary>The connection breaks before the request arrives, or before the answer does.</summary>
+    /// <summary>An activation whose connection breaks before the request or its response arrives.</summary>
     internal sealed record TakesUnanswered(Taking Taking, bool IsExecuted) : ScriptStep;
 
     internal sealed record Writes(Sending Sending) : ScriptStep;
 
-    /// <summary>The connection breaks before the statement arrives, or before the answer does.</summary>
+    /// <summary>A write whose connection breaks before the statement or its response arrives.</summary>
     internal sealed record WritesUnanswered(Sending Sending, bool IsExecuted) : ScriptStep;
 
-    /// <summary>The client gives up while the statement waits in a buffer: <see cref="LateLands"/> executes it.</summary>
+    /// <summary>
+    /// A write that the client abandons while the statement is still buffered. <see cref="LateLands"/> executes it.
+    /// </summary>
     internal sealed record WritesLate(Sending Sending) : ScriptStep;
 
     internal sealed record LateLands : ScriptStep;
 
-    /// <summary>The server answers with an error.</summary>
+    /// <summary>A write that the server rejects with an error.</summary>
     internal sealed record WritesRefused(Sending Sending) : ScriptStep;
 
-    /// <summary>It contradicts itself: not sent at all.</summary>
+    /// <summary>An inconsistent write, which is never sent.</summary>
     internal sealed record WritesNonsense(Sending Sending) : ScriptStep;
 
-    /// <summary>The backend dies when all is done but the commit.</summary>
+    /// <summary>A write whose backend is terminated just before the commit.</summary>
     internal sealed record WritesKilled(Sending Sending) : ScriptStep;
 
-    /// <summary>The other client takes the peer after the statement's snapshot, before its row lock.</summary>
+    /// <summary>
+    /// A write during which the other client activates the peer, after the statement's snapshot and before its row
+    /// lock.
+    /// </summary>
     internal sealed record WritesOvertaken(Sending Sending, Taking Taking) : ScriptStep;
 
-    /// <summary>The other client takes the peer while the write is about to commit.</summary>
+    /// <summary>A write during which the other client activates the peer just before the commit.</summary>
     internal sealed record WritesWhileTaken(Sending Sending, Taking Taking) : ScriptStep;
 
-    /// <summary>The other client writes the same peer while the write is about to commit.</summary>
+    /// <summary>A write during which the other client writes to the same peer just before the commit.</summary>
     internal sealed record WritesWhileWritten(Sending Sending, Sending Other) : ScriptStep;
 
-    /// <summary>The client gives up while the write is about to commit, and takes the peer back.</summary>
+    /// <summary>A write that the client abandons just before the commit, after which it reactivates the peer.</summary>
     internal sealed record WritesInDoubt(Sending Sending, Taking Taking) : ScriptStep;
 
     internal sealed record ReadsEpoch(int Client, PeerKey Key) : ScriptStep;
 
     internal sealed record ReadsEpochUnanswered(int Client, PeerKey Key) : ScriptStep;
 
-    /// <param name="UnansweredIsExecuted">Null: answered.</param>
+    /// <summary>Writes a snapshot chunk.</summary>
+    /// <param name="UnansweredIsExecuted">
+    /// Whether a write without a response was executed, or null if the response arrives.
+    /// </param>
     internal sealed record WritesChunk(
         int Client, PeerKey Key, long Epoch, long Id, string Data, bool? UnansweredIsExecuted) : ScriptStep;
 

@@ -6,8 +6,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Draws the steps of a script from a seed, each from what its clients were told so far. Invariant: two storages that
-/// answer alike get the same script.
+/// Generates a script's steps from a seed and from the results that its clients have seen so far. Two storages that
+/// return the same results get the same script.
 /// </summary>
 internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
 {
@@ -32,7 +32,10 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         }
     }
 
-    /// <summary>Everything back in order, and every peer loaded once more: what is stored is whole.</summary>
+    /// <summary>
+    /// Returns the final steps, which clear all faults and load every peer once more to verify that the stored data is
+    /// intact.
+    /// </summary>
     public IEnumerable<ScriptStep> End()
     {
         if (IsDown)
@@ -45,7 +48,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
             yield return new ScriptStep.Takes(new Taking(0, key, null));
     }
 
-    /// <summary>Learns what the clients of the step learn from its result.</summary>
+    /// <summary>Updates the clients' views with the step's result.</summary>
     public void Learn(ScriptStep step, StepResult result)
     {
         switch (step)
@@ -98,7 +101,8 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
                 break;
             case ScriptStep.RestoresBackup:
                 (_late, _isRestored) = (null, true);
-                // Chunks that were written since are gone: nobody may point at them.
+                // The restore removed chunks that were written after the backup, so no snapshot pointer may refer to
+                // them.
                 foreach (SimulatedRow row in _views.Values)
                     row.Chunks.Clear();
                 break;
@@ -131,7 +135,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         };
     }
 
-    /// <summary>A request whose end the script decides.</summary>
+    /// <summary>Generates a request whose outcome the script controls.</summary>
     private ScriptStep? DrawSteered(int x, int client, PeerKey key)
     {
         if (x == 46)
@@ -149,7 +153,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         };
     }
 
-    /// <summary>What is done by hand, or happens to the whole server.</summary>
+    /// <summary>Generates an operator action or an event that affects the whole server.</summary>
     private ScriptStep? DrawOperation(int x, PeerKey key)
     {
         if (IsDown)
@@ -166,7 +170,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         };
     }
 
-    /// <summary>What one client's write meets when it is about to commit, or to lock its row.</summary>
+    /// <summary>Generates a conflict that a write encounters just before it commits or locks its row.</summary>
     private ScriptStep? DrawMeeting(int client, PeerKey key)
     {
         if (One(client, key) is not { } sending)
@@ -174,7 +178,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         int other = 1 - client;
         return random.Below(4) switch
         {
-            // After a restore an epoch may be given out a second time, to the other client.
+            // After a restore, the other client could be given the same epoch a second time.
             0 => _isRestored ? null : new ScriptStep.WritesOvertaken(sending, DrawTaking(other, key)),
             1 => new ScriptStep.WritesWhileTaken(sending, DrawTaking(other, key)),
             2 => One(other, key) is { } met ? new ScriptStep.WritesWhileWritten(sending, met) : null,

@@ -3,8 +3,8 @@ using Npgsql;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// The server's side of a script, on a connection of its own: makes write statements wait or fail by triggers, and does
-/// what an operator does by hand.
+/// Controls the server side of a script on a separate connection. It uses triggers to block or fail write statements,
+/// and performs operator actions.
 /// </summary>
 internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsyncDisposable
 {
@@ -38,10 +38,10 @@ internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsy
             FOR EACH ROW EXECUTE FUNCTION steering.at_commit();
         """);
 
-    /// <summary>Write statements wait after their snapshot was taken, before they lock a row.</summary>
+    /// <summary>Blocks write statements after they take their snapshot and before they lock a row.</summary>
     public Task HoldBeginsAsync() => ExecuteAsync("SELECT pg_advisory_lock(77)");
 
-    /// <summary>Whatever changes a peer's row waits before its commit.</summary>
+    /// <summary>Blocks every change of a peer's row just before its commit.</summary>
     public Task HoldCommitsAsync() => ExecuteAsync("SELECT pg_advisory_lock(78)");
 
     public Task ReleaseAsync() => ExecuteAsync("SELECT pg_advisory_unlock_all()");
@@ -50,10 +50,12 @@ internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsy
 
     public Task AdmitWritesAsync() => ExecuteAsync("DELETE FROM steering.refusal");
 
-    /// <summary>How many sessions of a client wait for a lock, of a row or a held one.</summary>
+    /// <summary>Returns the number of a client's sessions that wait for a row lock or at a hold point.</summary>
     public Task<long> WaitingAsync(string application) => SessionsAsync(application, "wait_event_type = 'Lock'");
 
-    /// <summary>How many sessions of a client execute a statement, or wait in it.</summary>
+    /// <summary>
+    /// Returns the number of a client's sessions that are executing a statement, including blocked ones.
+    /// </summary>
     public Task<long> ActiveAsync(string application) => SessionsAsync(application, "state = 'active'");
 
     public Task TerminateWaitingAsync(string application) => ExecuteAsync(

@@ -2,7 +2,9 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>What a client is told: as text, which must be the same of both storages, and as the script goes on with it.</summary>
+/// <summary>
+/// The result of a step, as text that must match between both storages and as data for generating later steps.
+/// </summary>
 internal sealed record StepResult(string Text)
 {
     public static readonly StepResult Done = new("done");
@@ -26,6 +28,6 @@ internal interface IScriptedStorage
 {
     Task<StepResult> RunAsync(ScriptStep step);
 
-    /// <summary>All that is stored of the script's peers, in a fixed order, a line for each row.</summary>
+    /// <summary>Returns all stored data of the script's peers, one line per row, in a fixed order.</summary>
     Task<IReadOnlyList<string>> ReadAllAsync();
 }

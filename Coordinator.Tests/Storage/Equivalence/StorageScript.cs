@@ -5,7 +5,8 @@ internal static class StorageScript
 {
     private const int StepsMax = 15;
 
-    /// <returns>Null: no difference. Else the script up to it, and both answers.</returns>
+    /// <summary>Runs the script.</summary>
+    /// <returns>Null if the storages agree, otherwise the script up to the first difference and both results.</returns>
     public static async Task<string?> DifferenceAsync(
         ScriptWriter script, IScriptedStorage model, IScriptedStorage real, Action<ScriptStep> ran)
     {
@@ -31,5 +32,5 @@ internal static class StorageScript
     }
 
     private static string Told(List<string> log, string model, string real) =>
-        $"{string.Join('\n', log)}\nThe model only:\n  {model}\nPostgreSQL only:\n  {real}";
+        $"{string.Join('\n', log)}\nOnly in the model:\n  {model}\nOnly in PostgreSQL:\n  {real}";
 }

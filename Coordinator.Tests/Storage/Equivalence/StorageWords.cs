@@ -4,7 +4,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>How both storages' answers and contents are written down, to be compared and read.</summary>
+/// <summary>Formats the results and contents of both storages as text for comparison and diagnostics.</summary>
 internal static class StorageWords
 {
     public static string Of(LoadedPeer peer) =>

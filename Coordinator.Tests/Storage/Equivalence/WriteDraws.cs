@@ -8,14 +8,14 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Draws writes from what an activation knows of its row: most would land, some break one rule of the fence. Invariant:
-/// none contradicts itself but <see cref="Nonsense"/>.
+/// Generates writes from an activation's view of its row. Most are valid, and some violate one rule of the fence. Only
+/// <see cref="Nonsense"/> generates internally inconsistent writes.
 /// </summary>
 internal sealed class WriteDraws(Prng random)
 {
     private int _texts;
 
-    /// <summary>Never the same twice.</summary>
+    /// <summary>Returns a unique text.</summary>
     public string Text() => (++_texts).ToString("'t'0", CultureInfo.InvariantCulture);
 
     public PeerWrite Write(SimulatedRow view)
@@ -23,7 +23,7 @@ internal sealed class WriteDraws(Prng random)
         var write = new PeerWrite
         {
             Key = view.Key,
-            // Nobody writes under an epoch that has not been given out.
+            // Never use an epoch that has not been issued.
             Epoch = view.Epoch - (random.Chance(0.04) ? 1 : 0),
             WriteSeq = view.WriteSeq + 1 + OffByOne(0.06),
             HardState = DrawVote(view.HardState),
@@ -92,7 +92,9 @@ internal sealed class WriteDraws(Prng random)
         };
     }
 
-    /// <summary>A leader's snapshot: the log goes, entries may follow at once.</summary>
+    /// <summary>
+    /// Generates the installation of a leader's snapshot, which replaces the log and can include new entries.
+    /// </summary>
     private PeerWrite Replace(SimulatedRow view, PeerWrite write)
     {
         long index = write.Snapshot!.Index;
@@ -114,7 +116,9 @@ internal sealed class WriteDraws(Prng random)
         };
     }
 
-    /// <summary>The newest snapshot whose chunks this activation has written and not switched to yet.</summary>
+    /// <summary>
+    /// Returns a pointer to the newest snapshot that this activation has written but not yet switched to.
+    /// </summary>
     private static SnapshotPointer? DrawPointer(SimulatedRow view, long epoch)
     {
         ((long Epoch, long Id) id, ReadOnlyMemory<byte> data) = view.Chunks.LastOrDefault();
@@ -123,7 +127,9 @@ internal sealed class WriteDraws(Prng random)
             : null;
     }
 
-    /// <summary>Committed, mostly; else before the one in force, or past the log.</summary>
+    /// <summary>
+    /// Usually returns a committed index, and sometimes one before the current snapshot or past the end of the log.
+    /// </summary>
     private long DrawSnapshotIndex(SimulatedRow view, long commit, long last) => random.Below(10) switch
     {
         0 => view.Pointer.Index - 1,

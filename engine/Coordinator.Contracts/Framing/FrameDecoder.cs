@@ -4,9 +4,12 @@ using Google.Protobuf;
 namespace Coordinator.Contracts.Framing;
 
 /// <summary>
-/// Reads the frames out of one connection's messages, fragments put together. Invariant: after an error it is not
-/// used again. Unknown fields are dropped: what this version doesn't understand must not reach the log through it.
+/// Decodes frames from the messages of one connection and reassembles fragments. A decoder must not be used after an
+/// error.
 /// </summary>
+/// <remarks>
+/// Unknown fields are discarded, so that data that this version does not understand cannot reach the log.
+/// </remarks>
 public sealed class FrameDecoder<T> where T : class, IMessage<T>
 {
     private readonly MessageParser<T> _parser;
@@ -14,7 +17,10 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
     private readonly Reassembler _reassembler;
     private readonly Func<T, long, T>? _repeat;
 
-    /// <param name="repeat">Makes a frame with the same page of a watch and another correlation id; null: these frames have no pages.</param>
+    /// <param name="repeat">
+    /// Creates a frame with the same watch page and a different correlation ID. It is <see langword="null"/> if the
+    /// frame type has no watch pages.
+    /// </param>
     internal FrameDecoder(MessageParser<T> parser, Func<T, Fragment?> fragmentOf, ReassemblyLimits limits, Func<T, long, T>? repeat = null)
     {
         _repeat = repeat;
@@ -23,15 +29,17 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
         _reassembler = new Reassembler(limits);
     }
 
-    /// <summary>Adds the frames of <paramref name="message"/> to <paramref name="frames"/>, in order.</summary>
-    /// <returns>Null, or what is wrong; the frames before it have been added.</returns>
+    /// <summary>Adds the frames in <paramref name="message"/> to <paramref name="frames"/>, in order.</summary>
+    /// <returns>
+    /// The error, or <see langword="null"/> on success. Frames that precede the error have been added.
+    /// </returns>
     public FramingError? Decode(ReadOnlySpan<byte> message, ICollection<T> frames)
     {
         ArgumentNullException.ThrowIfNull(frames);
         if (message.IsEmpty)
-            return new FramingError(ErrorCode.InvalidRequest, "A message holds no frame.");
+            return new FramingError(ErrorCode.InvalidRequest, "The message contains no frames.");
         if (message.Length > Limits.MessageBytesMax)
-            return new FramingError(ErrorCode.RequestTooLarge, $"A message is over {Limits.MessageBytesMax} bytes.");
+            return new FramingError(ErrorCode.RequestTooLarge, $"The message exceeds the limit of {Limits.MessageBytesMax} bytes.");
         T? before = null;
         ReadOnlySpan<byte> bodyBefore = [];
         while (!message.IsEmpty)
@@ -40,7 +48,7 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
                 return problem;
             ReadOnlySpan<byte> frame = message.Slice(FrameLimits.HeaderBytes, length);
             message = message[(FrameLimits.HeaderBytes + length)..];
-            // Watchers of one key are sent the same page, one after the other: it is read once.
+            // Watchers of the same key receive the same page in consecutive frames. Parse that page only once.
             long correlationId = 0;
             ReadOnlySpan<byte> body = _repeat is null ? [] : BodyOf(frame, out correlationId);
             if (before is not null && !body.IsEmpty && body.SequenceEqual(bodyBefore))
@@ -59,21 +67,24 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
     {
         length = 0;
         if (message.Length < FrameLimits.HeaderBytes)
-            return new FramingError(ErrorCode.InvalidRequest, "A message ends inside a frame's length.");
+            return new FramingError(ErrorCode.InvalidRequest, "The message ends in the middle of a frame's length prefix.");
         uint stated = BinaryPrimitives.ReadUInt32LittleEndian(message);
         if (stated > FrameLimits.FrameBytesMax)
         {
             return new FramingError(ErrorCode.RequestTooLarge,
-                $"A frame states {stated} bytes; over {FrameLimits.FrameBytesMax} it has to come as fragments.");
+                $"A frame declares a length of {stated} bytes. Frames larger than {FrameLimits.FrameBytesMax} bytes must be sent as fragments.");
         }
 
         length = (int)stated;
         return message.Length - FrameLimits.HeaderBytes < length
-            ? new FramingError(ErrorCode.InvalidRequest, $"A message ends inside a frame of {length} bytes.")
+            ? new FramingError(ErrorCode.InvalidRequest, $"The message ends in the middle of a frame of {length} bytes.")
             : null;
     }
 
-    /// <summary>What follows the correlation id; nothing, unless the frame begins with one and has one more field, a watch's page.</summary>
+    /// <summary>
+    /// Returns the bytes after the correlation ID if the frame consists of only a correlation ID and a watch page.
+    /// Otherwise, returns an empty span.
+    /// </summary>
     private static ReadOnlySpan<byte> BodyOf(ReadOnlySpan<byte> frame, out long correlationId)
     {
         const byte IdTag = ServerFrame.CorrelationIdFieldNumber << 3;
@@ -85,7 +96,10 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
                 : [];
     }
 
-    /// <summary>Nothing if there is no whole one of up to 63 bits.</summary>
+    /// <summary>
+    /// Reads a varint and returns the bytes after it. Returns an empty span if the input does not start with a complete
+    /// varint of at most 63 bits.
+    /// </summary>
     private static ReadOnlySpan<byte> AfterVarint(ReadOnlySpan<byte> bytes, out long value)
     {
         value = 0;
@@ -112,7 +126,7 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
         if (Parse(whole.Span, out T? joined) is { } damaged)
             return damaged;
         if (_fragmentOf(joined!) is not null)
-            return new FramingError(ErrorCode.InvalidRequest, "A fragment holds a fragment.");
+            return new FramingError(ErrorCode.InvalidRequest, "A fragmented frame contains another fragment.");
         frames.Add(joined!);
         return null;
     }
@@ -121,12 +135,12 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
     {
         frame = UntrustedMessage.TryParse(_parser, bytes, out string? problem);
         return frame is null
-            ? new FramingError(ErrorCode.InvalidRequest, $"A frame is not a {typeof(T).Name}: {problem}")
+            ? new FramingError(ErrorCode.InvalidRequest, $"The frame is not a valid {typeof(T).Name}: {problem}")
             : null;
     }
 }
 
-/// <summary>The two directions of a client's connection, and a link between silos.</summary>
+/// <summary>Creates decoders for both directions of a client connection and for links between silos.</summary>
 public static class FrameDecoder
 {
     public static FrameDecoder<LinkFrame> ForLink(ReassemblyLimits limits) =>
@@ -135,7 +149,10 @@ public static class FrameDecoder
     public static FrameDecoder<ClientFrame> ForSilo(ReassemblyLimits? limits = null) =>
         new(ClientFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Requests);
 
-    /// <summary>Frames may share a <see cref="WatchPage"/>, which is only to be read.</summary>
+    /// <summary>
+    /// Creates the decoder that a client uses. Decoded frames can share one <see cref="WatchPage"/>, so callers must
+    /// not modify the page.
+    /// </summary>
     public static FrameDecoder<ServerFrame> ForClient(ReassemblyLimits? limits = null) =>
         new(ServerFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Answers,
             (frame, correlationId) => new ServerFrame { CorrelationId = correlationId, WatchPage = frame.WatchPage });

@@ -1,37 +1,45 @@
 namespace Coordinator.Contracts.Framing;
 
-/// <summary>The sizes on the wire. Invariant: two frames of the largest size fit in one message.</summary>
+/// <summary>Size limits of the wire protocol. Two frames of the maximum size always fit in one message.</summary>
 public static class FrameLimits
 {
-    /// <summary>The little-endian length before each frame.</summary>
+    /// <summary>The size of the little-endian length prefix before each frame.</summary>
     public const int HeaderBytes = sizeof(int);
 
     /// <summary>
-    /// Largest frame in a message. With its header it fills half a message, so that a fragment and any other frame
-    /// always travel together: neither can make the other wait for ever.
+    /// The maximum size of a frame. With its header, such a frame fills half a message. A fragment and any other frame
+    /// therefore always fit together, and neither can starve the other.
     /// </summary>
     public const int FrameBytesMax = Limits.FragmentBytesMax - HeaderBytes;
 
-    /// <summary>Most bytes of data in a fragment: what its tags, id and lengths leave of a frame.</summary>
+    /// <summary>
+    /// The maximum number of data bytes in a fragment, which is the frame size minus the fragment's tags, ID and
+    /// lengths.
+    /// </summary>
     public const int FragmentDataBytesMax = FrameBytesMax - 32;
 
-    /// <summary>What a request's frame may add to it: ids, the group, the trace.</summary>
+    /// <summary>
+    /// The maximum overhead that a frame adds to a request for IDs, the group number and the trace context.
+    /// </summary>
     public const int EnvelopeBytesMax = 4096;
 
-    /// <summary>Most frames that one side sends as fragments at the same time; further large ones wait.</summary>
+    /// <summary>
+    /// The maximum number of frames that one side sends as fragments concurrently. Additional large frames wait.
+    /// </summary>
     public const int InterleavedFramesMax = 4;
 }
 
-/// <summary>How much a receiver is ready to put together from fragments.</summary>
-/// <param name="FrameBytesMax">Of one frame.</param>
-/// <param name="TotalBytesMax">Of all frames under way on a connection.</param>
+/// <summary>Limits the amount of data that a receiver reassembles from fragments.</summary>
+/// <param name="FrameBytesMax">The maximum size of one frame.</param>
+/// <param name="TotalBytesMax">The maximum total size of all incomplete frames on a connection.</param>
 public sealed record ReassemblyLimits(int FrameBytesMax, int TotalBytesMax)
 {
-    /// <summary>What a silo accepts: requests.</summary>
+    /// <summary>Gets the limits for the requests that a silo receives.</summary>
     public static ReassemblyLimits Requests { get; } = new(Limits.RequestBytesMax + FrameLimits.EnvelopeBytesMax, 8 * 1024 * 1024);
 
     /// <summary>
-    /// What a client accepts: a page of a listing is its values, one over the page, and all keys and content types.
+    /// Gets the limits for the responses that a client receives. They allow for a full list page, one value beyond the
+    /// page limit, and all keys and content types.
     /// </summary>
     public static ReassemblyLimits Answers { get; } = new(8 * 1024 * 1024, 32 * 1024 * 1024);
 }

@@ -1,6 +1,7 @@
 namespace Coordinator.Contracts.Framing;
 
 /// <summary>
-/// Why received bytes are not frames. The connection can't be read any further: what follows has no known start.
+/// Describes why received bytes could not be decoded as frames. The connection cannot be read further, because the
+/// start of the next frame is unknown.
 /// </summary>
 public sealed record FramingError(ErrorCode Code, string Message);

@@ -4,14 +4,17 @@ using Google.Protobuf;
 namespace Coordinator.Contracts.Framing;
 
 /// <summary>
-/// The frames that wait to be sent on one connection, and how they share messages. Small frames keep their order;
-/// large ones travel as fragments beside them, a few at a time, so that each message has room for both kinds. Bulk frames
-/// keep their order too, large or small, and give way to the small ones.
-/// Invariant: <see cref="PendingBytes"/> is the size of all that was added and has not been written. Not thread-safe.
+/// Queues the outgoing frames of one connection and packs them into messages. This type is not thread-safe.
 /// </summary>
+/// <remarks>
+/// Small frames keep their order. Large frames are sent as fragments, a few frames at a time, so that each message has
+/// room for both kinds. Bulk frames of any size also keep their order, but have a lower priority than small frames.
+/// <see cref="PendingBytes"/> always equals the size of the data that was added and not yet written.
+/// </remarks>
 public sealed class OutgoingFrames
 {
-    // Less room than this at a message's end is left empty: a fragment of a few bytes costs more than it carries.
+    // Less space than this at the end of a message stays unused, because the overhead of a tiny fragment exceeds its
+    // payload.
     private const int FragmentRoomMin = 4096;
 
     private readonly Queue<(IMessage Frame, int Bytes)> _small = new();
@@ -22,25 +25,27 @@ public sealed class OutgoingFrames
     private bool _bulkIsNext;
     private long _lastFragmentId;
 
-    /// <summary>Bytes of frames that wait, without headers.</summary>
+    /// <summary>Gets the number of bytes in the queued frames, excluding headers.</summary>
     public long PendingBytes { get; private set; }
 
     public bool IsEmpty => _small.Count == 0 && _underWay.Count == 0 && !BulkWaits;
 
     private bool BulkWaits => _bulk.Count > 0 || _bulkUnderWay is not null;
 
-    // A large bulk frame goes as fragments too, one at a time; when it is its turn, the next place is its.
+    // Large bulk frames are also fragmented, one at a time. When such a frame is next, it reserves the next free slot.
     private bool BulkTakesPlace =>
         _bulkUnderWay is not null || (_bulk.TryPeek(out var next) && next.Bytes > FrameLimits.FrameBytesMax);
 
-    /// <param name="frame">A ClientFrame or ServerFrame; not changed by anyone until it is written.</param>
+    /// <param name="frame">
+    /// A <c>ClientFrame</c> or <c>ServerFrame</c>. It must not be modified until it has been written.
+    /// </param>
     public void Add(IMessage frame)
     {
         ArgumentNullException.ThrowIfNull(frame);
         Add(frame, frame.CalculateSize());
     }
 
-    /// <param name="bytes">The frame's size, when the caller has computed it already.</param>
+    /// <param name="bytes">The size of the frame, which the caller has already computed.</param>
     public void Add(IMessage frame, int bytes)
     {
         PendingBytes += bytes;
@@ -54,7 +59,8 @@ public sealed class OutgoingFrames
     }
 
     /// <summary>
-    /// Adds a frame that no other waits for, but those added with this after it: they arrive in the order of this.
+    /// Adds a low-priority frame. Bulk frames arrive in the order in which they were added, and other frames do not
+    /// wait for them.
     /// </summary>
     public void AddBulk(IMessage frame, int bytes)
     {
@@ -63,13 +69,13 @@ public sealed class OutgoingFrames
     }
 
     /// <summary>
-    /// Fills one message of at most <see cref="Limits.MessageBytesMax"/> with as much as fits of what waits.
+    /// Fills one message of at most <see cref="Limits.MessageBytesMax"/> bytes with as much queued data as fits.
     /// </summary>
-    /// <returns>Bytes written; 0 when nothing waits.</returns>
+    /// <returns>The number of bytes written, or 0 if the queue is empty.</returns>
     public int WriteMessage(Span<byte> message)
     {
         if (message.Length < Limits.MessageBytesMax)
-            throw new ArgumentException($"A message needs {Limits.MessageBytesMax} bytes.", nameof(message));
+            throw new ArgumentException($"The message buffer must have at least {Limits.MessageBytesMax} bytes.", nameof(message));
         message = message[..Limits.MessageBytesMax];
         int written = WriteTurn(message);
         while (_small.TryPeek(out var next) && message.Length - written >= FrameLimits.HeaderBytes + next.Bytes)
@@ -83,7 +89,9 @@ public sealed class OutgoingFrames
         return _small.Count == 0 ? written + WriteBulk(message[written..]) : written;
     }
 
-    /// <summary>Half a message at most: a fragment, or bulk, by turns where both wait.</summary>
+    /// <summary>
+    /// Fills at most half a message with either a fragment or bulk frames, alternating if both are queued.
+    /// </summary>
     private int WriteTurn(Span<byte> message)
     {
         Span<byte> half = message[..Limits.FragmentBytesMax];
@@ -92,7 +100,7 @@ public sealed class OutgoingFrames
         return bulk == 0 && _underWay.Count > 0 ? WriteFragment(half) : bulk;
     }
 
-    /// <summary>Writes bulk frames, and pieces of the one whose turn it is, as long as they fit.</summary>
+    /// <summary>Writes as many bulk frames, and fragments of the current large bulk frame, as fit.</summary>
     private int WriteBulk(Span<byte> room)
     {
         int written = 0;
@@ -123,7 +131,7 @@ public sealed class OutgoingFrames
         return piece;
     }
 
-    /// <summary>Writes the next piece of the large frame whose turn it is.</summary>
+    /// <summary>Writes the next fragment of the next large frame, in round-robin order.</summary>
     private int WriteFragment(Span<byte> room)
     {
         FragmentedFrame large = _underWay.Dequeue();
@@ -141,7 +149,7 @@ public sealed class OutgoingFrames
         int count = Math.Min(large.Remaining, Math.Min(FrameLimits.FragmentDataBytesMax, room.Length - overhead));
         Fragment piece = large.Take(count);
         PendingBytes -= count;
-        // ClientFrame and ServerFrame have their fragment in the same field: the bytes are the same for both.
+        // ClientFrame and ServerFrame use the same field number for a fragment, so the encoding is valid for both.
         ClientFrame frame = new() { Fragment = piece };
         return WriteFrame(frame, frame.CalculateSize(), room);
     }
@@ -153,7 +161,7 @@ public sealed class OutgoingFrames
         return FrameLimits.HeaderBytes + bytes;
     }
 
-    // The receiver's memory for frames under way is bounded, so no more than a few are started at a time.
+    // The receiver has limited memory for incomplete frames, so only a few large frames are in flight at a time.
     private void StartLargeFrames()
     {
         int placesMax = FrameLimits.InterleavedFramesMax - (BulkTakesPlace ? 1 : 0);
@@ -169,7 +177,7 @@ public sealed class OutgoingFrames
 
         public Fragment Take(int count)
         {
-            // The array is never written again, so the piece may share it.
+            // The array is never modified, so the fragment can share it.
             ByteString data = UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(_sent, count));
             _sent += count;
             return new Fragment { Id = id, Last = Remaining == 0, Data = data };

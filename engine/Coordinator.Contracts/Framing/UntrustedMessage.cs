@@ -3,17 +3,21 @@ using Google.Protobuf;
 namespace Coordinator.Contracts.Framing;
 
 /// <summary>
-/// Reads a message that somebody else has sent. Invariant: whatever the bytes are, it is a message or a problem with a
-/// name, and nothing is thrown.
+/// Parses Protobuf messages from untrusted input. Any input produces either a message or an error description, never an
+/// exception.
 /// </summary>
 /// <remarks>
-/// Google.Protobuf promises <see cref="InvalidProtocolBufferException"/>, and breaks that: a length close to 2³¹ within a
-/// nested message overflows its limits, and the read that follows ends as an <see cref="IndexOutOfRangeException"/> or an
-/// <see cref="ArgumentException"/> (protocolbuffers/protobuf issue 26856, in all versions so far).
+/// Google.Protobuf documents only <see cref="InvalidProtocolBufferException"/>. However, a length close to 2³¹ in a
+/// nested message overflows its limits, and the next read throws <see cref="IndexOutOfRangeException"/> or
+/// <see cref="ArgumentException"/> (protocolbuffers/protobuf issue 26856, which affects all versions so far).
 /// </remarks>
 public static class UntrustedMessage
 {
-    /// <returns>Null if it is none; <paramref name="problem"/> then says why.</returns>
+    /// <summary>Parses a message.</summary>
+    /// <returns>
+    /// The message, or <see langword="null"/> if the bytes are invalid. In that case, <paramref name="problem"/>
+    /// contains the reason.
+    /// </returns>
     public static T? TryParse<T>(MessageParser<T> parser, ReadOnlySpan<byte> bytes, out string? problem)
         where T : class, IMessage<T>
     {
@@ -25,7 +29,7 @@ public static class UntrustedMessage
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or IndexOutOfRangeException or ArgumentException)
         {
-            problem = e is InvalidProtocolBufferException ? e.Message : "A length in it goes beyond its end.";
+            problem = e is InvalidProtocolBufferException ? e.Message : "A length field points beyond the end of the message.";
             return null;
         }
     }

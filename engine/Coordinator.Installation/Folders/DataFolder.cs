@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Installation;
 
-/// <summary>The folder of all that this silo keeps, used by this process alone while the object lives.</summary>
+/// <summary>The silo's data folder. This process has exclusive use of it until the object is disposed.</summary>
 internal sealed class DataFolder : IDisposable
 {
     public const int FirstBeside = 2;
@@ -15,10 +15,11 @@ internal sealed class DataFolder : IDisposable
         _lock = @lock;
     }
 
-    /// <summary>Absolute.</summary>
+    /// <summary>The absolute path of the folder.</summary>
     public string Path { get; }
 
-    /// <param name="path">Relative to the caller's directory.</param>
+    /// <summary>Creates the folder if necessary, and locks it.</summary>
+    /// <param name="path">An absolute path, or a path relative to the current directory.</param>
     public static DataFolder Open(string path)
     {
         string full = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
@@ -30,7 +31,7 @@ internal sealed class DataFolder : IDisposable
         {
             throw new StartupException(
                 ExitCode.Failed,
-                $"The data folder {full} cannot be created: {e.Message} Choose another with --data (option Coordinator:DataFolder).",
+                $"Failed to create the data folder {full}: {e.Message} Choose another folder with --data (option Coordinator:DataFolder).",
                 e);
         }
 
@@ -38,9 +39,10 @@ internal sealed class DataFolder : IDisposable
     }
 
     /// <summary>
-    /// In a container the data was once beside the program, and not in the image's volume: it is where it is found.
+    /// Returns the data folder to use in a container. Earlier images stored the data next to the executable instead of
+    /// in the volume, so existing data there is still used.
     /// </summary>
-    /// <param name="path">Where the image has it now.</param>
+    /// <param name="path">The data folder of the current image.</param>
     public static string InContainer(string path, string programFolder)
     {
         string beside = System.IO.Path.Combine(programFolder, "data");
@@ -48,10 +50,10 @@ internal sealed class DataFolder : IDisposable
     }
 
     /// <summary>
-    /// For another silo beside the one in <paramref name="first"/>: the first folder that no silo uses, so that one which was
-    /// stopped or killed gets its own again.
+    /// Opens a data folder for an additional silo on the machine whose first silo uses <paramref name="first"/>. It
+    /// takes the first unused folder, so that a stopped or killed silo gets its previous folder again.
     /// </summary>
-    /// <returns>The folder, and which silo of this machine it is: 2 and up.</returns>
+    /// <returns>The folder and the number of the silo on this machine, starting at 2.</returns>
     public static (DataFolder Folder, int Number) OpenBeside(string first)
     {
         for (int number = FirstBeside; ; number++)
@@ -62,7 +64,7 @@ internal sealed class DataFolder : IDisposable
             }
             catch (StartupException e) when (e.ExitCode == ExitCode.DataFolderInUse)
             {
-                // That silo runs.
+                // A running silo uses this folder, so try the next one.
             }
         }
     }

@@ -4,16 +4,20 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// What a file has from the moment when it was made, and its copies have not, whatever times they take over. .NET doesn't tell it on Linux.
+/// Reads identifying attributes that a file gets at creation and that a copy does not preserve, even if it preserves
+/// timestamps. .NET does not expose them on Linux.
 /// </summary>
 internal static class FileBirth
 {
-    // Of statx(2), which glibc and musl have.
+    // Constants for statx(2), which both glibc and musl provide.
     private const int WorkingDirectory = -100;
     private const uint InodeAndBirth = 0x900;
     private const int StatusBytes = 256;
 
-    /// <summary>On Linux the file's number, and the time of its making, which is 0 where the file system doesn't keep it.</summary>
+    /// <summary>
+    /// Returns a string that identifies the file. On Linux, it consists of the inode number and the birth time, which
+    /// is 0 if the file system does not record it.
+    /// </summary>
     public static string MarkOf(string path)
     {
         if (OperatingSystem.IsLinux() && Find(path) is { } found)

@@ -1,8 +1,7 @@
 namespace Coordinator.Installation;
 
 /// <summary>
-/// A lock on a file that the kernel holds: it lets go when the process dies, however it dies. Any number of processes
-/// share it, or one has it alone.
+/// Acquires shared or exclusive file locks. The kernel releases such a lock when the process exits for any reason.
 /// </summary>
 internal static class FileLock
 {
@@ -12,15 +11,16 @@ internal static class FileLock
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>Null: somebody has it alone.</summary>
+    /// <summary>Acquires a shared lock, or returns <see langword="null"/> if the file is locked exclusively.</summary>
     public static FileStream? TryShare(string path) => TryOpen(path, FileShare.Read, FileAccess.Read);
 
-    /// <summary>Null: somebody has it, alone or shared.</summary>
+    /// <summary>Acquires an exclusive lock, or returns <see langword="null"/> if the file is already locked.</summary>
     public static FileStream? TryTake(string path)
     {
         try
         {
-            // NFS gives an exclusive lock only to who may write, and .NET goes on without one where it is refused for that.
+            // Open for writing, because NFS grants an exclusive lock only to writers, and .NET silently continues
+            // without the lock otherwise.
             return TryOpen(path, FileShare.None, FileAccess.ReadWrite);
         }
         catch (UnauthorizedAccessException)
@@ -35,10 +35,12 @@ internal static class FileLock
     public static Task<FileStream> TakeAsync(string path, CancellationToken cancellationToken) =>
         WaitAsync(() => TryTake(path), cancellationToken);
 
-    /// <summary>Whether somebody has it; any other reason, such as a full disk, is no lock.</summary>
+    /// <summary>
+    /// Returns whether the exception means that the file is locked, as opposed to another error such as a full disk.
+    /// </summary>
     public static bool IsHeld(IOException refusal) => refusal.HResult is WindowsSharingViolation or LinuxWouldBlock or MacWouldBlock;
 
-    /// <summary>Asks until it is given.</summary>
+    /// <summary>Polls until the lock is acquired.</summary>
     public static async Task<T> WaitAsync<T>(Func<T?> tryGet, CancellationToken cancellationToken)
         where T : class
     {
@@ -59,7 +61,7 @@ internal static class FileLock
         FileStreamOptions options = new() { Mode = FileMode.OpenOrCreate, Access = access, Share = share };
         if (!OperatingSystem.IsWindows())
         {
-            // Who can open the file can lock it, and keep others waiting.
+            // Restrict access, because any user who can open the file can lock it and block others.
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         }
 

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// The exclusive use of a folder by one process, held by the kernel: it lets go when the process dies, however it dies.
-/// Who holds it stands in a second file, for the one who is refused (a locked file cannot be read on Windows).
+/// Gives one process exclusive use of a folder. The kernel releases the lock when the process exits for any reason. The
+/// holder's process ID is written to a second file for error messages, because a locked file cannot be read on Windows.
 /// </summary>
 internal sealed class FolderLock : IDisposable
 {
@@ -19,13 +19,17 @@ internal sealed class FolderLock : IDisposable
         _holderPath = holderPath;
     }
 
-    /// <summary>By whomever, now or earlier.</summary>
+    /// <summary>Returns whether any process has ever locked the folder.</summary>
     public static bool WasTaken(string folder) => File.Exists(Path.Combine(folder, LockName));
 
-    /// <summary>Stays as long as the folder does. A copy has another one.</summary>
+    /// <summary>
+    /// Returns a string that identifies the folder for its lifetime. A copy of the folder has a different mark.
+    /// </summary>
     public static string MarkOf(string folder) => FileBirth.MarkOf(Path.Combine(folder, LockName));
 
-    /// <summary>Whether a process on this machine has the folder with that mark now.</summary>
+    /// <summary>
+    /// Returns whether the folder has the given mark and is currently locked by a process on this machine.
+    /// </summary>
     public static bool IsHeld(string folder, string mark)
     {
         if (!WasTaken(folder) || MarkOf(folder) != mark)
@@ -41,7 +45,10 @@ internal sealed class FolderLock : IDisposable
         }
     }
 
-    /// <exception cref="StartupException">Another process has it, or the folder cannot be used.</exception>
+    /// <summary>Locks the folder.</summary>
+    /// <exception cref="StartupException">
+    /// Another process has locked the folder, or the folder is not writable.
+    /// </exception>
     public static FolderLock Take(string folder)
     {
         string holderPath = Path.Combine(folder, HolderName);
@@ -56,14 +63,13 @@ internal sealed class FolderLock : IDisposable
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The data folder {folder} is in use by another silo{DescribeHolder(holderPath)}. "
-                + "Stop that silo, or give this one a folder of its own with --data (option Coordinator:DataFolder).",
+                $"The data folder {folder} is in use by another server{DescribeHolder(holderPath)}. Stop that server, or give this one its own folder with --data (option Coordinator:DataFolder).",
                 e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             held?.Dispose();
-            throw new StartupException(ExitCode.Failed, $"The data folder {folder} cannot be written: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"The data folder {folder} is not writable: {e.Message}", e);
         }
     }
 

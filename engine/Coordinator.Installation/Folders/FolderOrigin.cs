@@ -3,15 +3,19 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Tells a copy of a data folder from the folder itself, by when its lock's file was made. The database in a copy is the same cluster: two
-/// silos would give out the same tokens. A folder that was moved, or mounted elsewhere, is no copy; that of a whole disk is not noticed.
+/// Detects that a data folder is a copy, based on the creation attributes of its lock file. A copy contains the same
+/// cluster, so two silos would issue the same tokens. A folder that was moved or mounted elsewhere does not count as a
+/// copy. A copy of a whole disk is not detected.
 /// </summary>
 internal static class FolderOrigin
 {
     private const string FileName = "folder.origin";
 
-    /// <summary>Null: it is none, or the silo has run there since.</summary>
-    /// <exception cref="StartupException">Another silo uses the folder that it was copied from.</exception>
+    /// <summary>
+    /// Describes the folder from which this folder was copied. Returns <see langword="null"/> if it is not a copy or a
+    /// silo has run in it since.
+    /// </summary>
+    /// <exception cref="StartupException">Another silo is using the original folder.</exception>
     public static string? FindCopied(string folder)
     {
         string file = Path.Combine(folder, FileName);
@@ -21,13 +25,12 @@ internal static class FolderOrigin
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The data folder {folder} is a copy of {original}, which another silo is using: both would give out the same locks and tokens. "
-                + "Stop that silo first. For a second cluster with the same contents, save a snapshot and start an empty folder with --restore.");
+                $"The data folder {folder} is a copy of {original}, which another server is using. Both would grant the same locks and tokens, so stop that server first. To create a second cluster with the same contents, save a snapshot and start with an empty folder and --restore.");
         }
         return $"{original} on {machine}";
     }
 
-    /// <summary>From now on it is no copy.</summary>
+    /// <summary>Records the folder as an original, so that it no longer counts as a copy.</summary>
     public static void Keep(string folder)
     {
         string file = Path.Combine(folder, FileName), known = $"{FolderLock.MarkOf(folder)}\n{folder}\n{Environment.MachineName}\n";

@@ -3,28 +3,27 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// The volume of a container may be another user's: the first image ran as root, and Docker makes the folder of a bind mount as root. An
-/// ordinary user can't help that, so it says what does.
+/// Checks that a container's volume is writable. The volume can belong to root, because the first image ran as root and
+/// Docker creates bind mount folders as root. An unprivileged process cannot fix this, so the error explains how to.
 /// </summary>
 internal static class ImageVolume
 {
-    // Of access(2).
+    // Mode flags for access(2).
     private const int Write = 2;
     private const int Enter = 1;
 
-    /// <exception cref="StartupException">This user cannot write there.</exception>
+    /// <summary>Checks that the current user can write to the folder.</summary>
+    /// <exception cref="StartupException">The folder is not writable.</exception>
     public static void Check(string folder)
     {
         if (!Directory.Exists(folder) || CanWrite(folder))
             return;
         throw new StartupException(
             ExitCode.Failed,
-            $"{folder} belongs to another user: the first image's volumes are root's, and so is a folder that Docker has made. Start the container "
-            + "once with --user 0 --entrypoint own-volume (docker run), or with user: \"0\" and entrypoint: own-volume (compose): it gives the volume to "
-            + "the silo's user, and goes on as that one.");
+            $"{folder} belongs to another user. Volumes of the first image and folders created by Docker belong to root. Start the container once with --user 0 --entrypoint own-volume (docker run), or with user: \"0\" and entrypoint: own-volume (compose). This transfers the volume to the server's user and then runs the server as that user.");
     }
 
-    /// <summary>What an earlier silo has left there has to be this user's, too.</summary>
+    /// <summary>Returns whether the folder and any lock file from an earlier silo are writable.</summary>
     private static bool CanWrite(string folder) =>
         MayAccess(folder, Write | Enter) == 0
         && (!FolderLock.WasTaken(folder) || MayAccess(Path.Combine(folder, FolderLock.LockName), Write) == 0);

@@ -5,19 +5,24 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Where the silo of a data folder serves, and by which certificate it is known there: for programs on the same machine that ask how
-/// it is. They needn't know its options.
+/// Reads and writes the file that records the URL and certificate of a data folder's silo. Local tools use it to query
+/// the silo without knowing its options.
 /// </summary>
 internal static class SiloAddressFile
 {
     private const string FileName = "silo.url";
 
-    /// <param name="certificate">Null: it serves without TLS.</param>
+    /// <summary>Writes the silo's address and certificate fingerprint.</summary>
+    /// <param name="certificate">The silo's certificate, or <see langword="null"/> if it does not use TLS.</param>
     public static void Write(string dataFolder, Uri address, X509Certificate2? certificate) => DurableFile.Write(
         Path.Combine(dataFolder, FileName),
         address.GetLeftPart(UriPartial.Authority) + "\n" + (certificate is null ? "" : certificate.GetCertHashString(HashAlgorithmName.SHA256) + "\n"));
 
-    /// <returns>With the certificate's SHA-256 fingerprint. Null: none has served there. It may be gone by now.</returns>
+    /// <summary>Reads the recorded address. The silo may no longer be running.</summary>
+    /// <returns>
+    /// The address and the certificate's SHA-256 fingerprint, or <see langword="null"/> if no silo has served from this
+    /// folder.
+    /// </returns>
     public static (Uri Address, string? Fingerprint)? Read(string dataFolder)
     {
         string path = Path.Combine(dataFolder, FileName);

@@ -1,8 +1,8 @@
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Creates a folder that only the silo's user can read. If the silo is root, other users may pass through it:
-/// PostgreSQL runs as one of them, in a folder below. A folder that exists keeps its mode.
+/// Creates a folder that only the silo's user can read. If the silo runs as root, other users can traverse the folder,
+/// because PostgreSQL runs in a subfolder as another user. An existing folder keeps its mode.
 /// </summary>
 internal static class TraversableFolder
 {
@@ -21,7 +21,8 @@ internal static class TraversableFolder
             return;
         }
 
-        // From the beginning, as the process may end at any moment; and set again, since a strict umask takes it away.
+        // Set the mode at creation, because the process can exit at any time. Then set it again, because a strict umask
+        // removes bits.
         const UnixFileMode traversable = own | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
         Directory.CreateDirectory(path, traversable);
         File.SetUnixFileMode(path, traversable);

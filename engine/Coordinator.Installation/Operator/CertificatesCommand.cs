@@ -6,8 +6,8 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// Makes certificates for a try, or for a cluster without an authority of its own: one authority for each folder, which
-/// signs a new certificate for the silos each time.
+/// Creates certificates for evaluation or for a cluster without its own certificate authority (CA). Each folder has one
+/// CA, which signs a new silo certificate on every run.
 /// </summary>
 internal static class CertificatesCommand
 {
@@ -21,33 +21,37 @@ internal static class CertificatesCommand
     private static readonly TimeSpan AuthorityLife = TimeSpan.FromDays(3650);
     private static readonly TimeSpan SiloLife = TimeSpan.FromDays(365);
 
-    /// <param name="names">Host names, such as silo1 or *.example.com, and addresses of the silos, besides this machine's and loopback's.</param>
+    /// <summary>Creates a silo certificate and prints how to use it.</summary>
+    /// <param name="names">
+    /// The host names, such as silo1 or *.example.com, and IP addresses of the silos. This machine's name and the
+    /// loopback addresses are always included.
+    /// </param>
     /// <exception cref="StartupException">The folder cannot be used.</exception>
     public static async Task RunAsync(string folder, IReadOnlyList<string> names, TextWriter output)
     {
         folder = Path.GetFullPath(folder);
         if (names.FirstOrDefault(name => Uri.CheckHostName(WithoutWildcard(name).Trim('[', ']')) == UriHostNameType.Unknown) is { } wrong)
-            throw new StartupException(ExitCode.BadOptions, $"\"{wrong}\" is neither a host name nor an address.");
+            throw new StartupException(ExitCode.BadOptions, $"\"{wrong}\" is not a valid host name or IP address.");
         string[] all = [.. new[] { "localhost", "127.0.0.1", "::1", Environment.MachineName }
             .Concat(names.Select(name => name.Trim('[', ']'))).Distinct(StringComparer.OrdinalIgnoreCase)];
         Make(folder, all, TimeProvider.System.GetUtcNow());
         await output.WriteLineAsync($"""
-            {Path.Combine(folder, Silo)} is for the silos at {string.Join(", ", all)}, for a year:
+            {Path.Combine(folder, Silo)} is the certificate for the servers at {string.Join(", ", all)}, valid for one year:
               --certificate {Path.Combine(folder, Silo)}
-            {Path.Combine(folder, Authority)} is for their clients, and no secret:
+            {Path.Combine(folder, Authority)} is the CA certificate for clients. It is not secret:
               curl --cacert {Path.Combine(folder, Authority)} https://127.0.0.1:7400/v1/status
-            Who has {Path.Combine(folder, AuthorityKey)} can make more of them: keep it where no silo runs.
+            {Path.Combine(folder, AuthorityKey)} can sign more certificates. Do not keep it on a machine that runs a server.
             """);
     }
 
-    /// <summary>Whether it was made here, for the certificates of silos and nothing else.</summary>
+    /// <summary>Returns whether this command created the CA, in which case it signs only silo certificates.</summary>
     public static bool IsOwnAuthority(X509Certificate2 authority) => authority.Subject.StartsWith(AuthorityName, StringComparison.Ordinal);
 
-    /// <summary>*.example.com is for all names just below.</summary>
+    /// <summary>Removes the wildcard from a name such as *.example.com, which matches all direct subdomains.</summary>
     private static string WithoutWildcard(string name) => name.StartsWith("*.", StringComparison.Ordinal) ? name[2..] : name;
 
-    /// <summary>A new certificate for silos, of the folder's authority.</summary>
-    /// <exception cref="StartupException">The folder cannot be used, or its authority has ended.</exception>
+    /// <summary>Creates a silo certificate that is signed by the folder's CA.</summary>
+    /// <exception cref="StartupException">The folder cannot be used, or its CA has expired.</exception>
     public static void Make(string folder, IReadOnlyList<string> names, DateTimeOffset now)
     {
         try
@@ -58,8 +62,7 @@ internal static class CertificatesCommand
             {
                 throw new StartupException(
                     ExitCode.Failed,
-                    $"The authority in {Path.Combine(folder, Authority)} has ended at {authority.NotAfter.ToUniversalTime():u}, and signs nothing "
-                    + $"any more. If this machine's clock is right, delete {Authority} and {AuthorityKey}: new ones are made, and clients need the new {Authority}.");
+                    $"The certificate authority in {Path.Combine(folder, Authority)} expired at {authority.NotAfter.ToUniversalTime():u} and can no longer sign certificates. If this machine's clock is correct, delete {Authority} and {AuthorityKey} to create a new authority. Clients then need the new {Authority}.");
             }
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             using X509Certificate2 silo = Sign(key, names, authority, now);
@@ -67,11 +70,11 @@ internal static class CertificatesCommand
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new StartupException(ExitCode.Failed, $"No certificates were made in {folder}: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to create certificates in {folder}: {e.Message}", e);
         }
     }
 
-    /// <summary>The folder's own, or a new one.</summary>
+    /// <summary>Loads the folder's CA, or creates one if there is none.</summary>
     private static X509Certificate2 OpenAuthority(string folder, DateTimeOffset now)
     {
         string certificateFile = Path.Combine(folder, Authority);
@@ -80,7 +83,7 @@ internal static class CertificatesCommand
         {
             return DurableFile.Read(keyFile) is { } itsKey
                 ? X509Certificate2.CreateFromPem(certificate, itsKey)
-                : throw new IOException($"there is {Authority}, and not its key {AuthorityKey}; its clients would trust no new one");
+                : throw new IOException($"{Authority} exists, but its key {AuthorityKey} is missing, and existing clients would not trust a new authority");
         }
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new($"{AuthorityName}{Guid.NewGuid():N}", key, HashAlgorithmName.SHA256);
@@ -88,7 +91,7 @@ internal static class CertificatesCommand
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
         X509Certificate2 authority = request.CreateSelfSigned(now - ClockDifference, now + AuthorityLife);
-        // The key first: an authority without its key could never be used.
+        // Write the key first, because a CA certificate without its key is unusable.
         DurableFile.WriteSecret(keyFile, key.ExportPkcs8PrivateKeyPem() + "\n");
         DurableFile.Write(certificateFile, authority.ExportCertificatePem() + "\n");
         return authority;
@@ -108,11 +111,11 @@ internal static class CertificatesCommand
         request.CertificateExtensions.Add(alternatives.Build());
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
-        // Of servers and of clients: between silos each is both.
+        // Allow both server and client authentication, because each silo has both roles on links between silos.
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
             authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
-        // Within the authority's life: that was made by a clock that may have been wrong.
+        // Keep the validity within that of the CA, which may have been created with a wrong clock.
         if (now - ClockDifference < authority.NotBefore)
             now = (DateTimeOffset)authority.NotBefore + ClockDifference;
         DateTimeOffset end = now + SiloLife < authority.NotAfter ? now + SiloLife : authority.NotAfter;

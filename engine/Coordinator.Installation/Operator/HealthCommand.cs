@@ -4,13 +4,20 @@ using Coordinator.Client.Connection;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>Asks a silo whether it is ready, alive, or has been ready since it was started: for the health check of a container, whose image has no other program for that.</summary>
+/// <summary>
+/// Checks whether a silo is ready, is alive, or has been ready at least once since it started. The container health
+/// check uses this command, because the image has no other HTTP client.
+/// </summary>
 internal static class HealthCommand
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(4);
 
-    /// <param name="words">live, started or ready, and --url URL, or nothing for the silo of this machine's data folder.</param>
-    /// <exception cref="StartupException">It is not, or does not answer.</exception>
+    /// <summary>Runs the health check.</summary>
+    /// <param name="words">
+    /// The probe name (live, started or ready), optionally followed by --url URL. Without a URL, the silo of the local
+    /// data folder is checked.
+    /// </param>
+    /// <exception cref="StartupException">The check failed, or the silo did not respond.</exception>
     public static async Task RunAsync(string[] words, TextWriter output, CancellationToken stopping)
     {
         (string question, string[] options) = words is ["live" or "started" or "ready", ..] ? (words[0], words[1..]) : ("ready", words);
@@ -26,30 +33,30 @@ internal static class HealthCommand
             using HttpResponseMessage answer = await http.GetAsync(asked, stopping);
             string text = await answer.Content.ReadAsStringAsync(stopping);
             if (!answer.IsSuccessStatusCode)
-                throw new StartupException(ExitCode.Failed, $"{asked} answers {(int)answer.StatusCode}: {text}");
+                throw new StartupException(ExitCode.Failed, $"{asked} returned status {(int)answer.StatusCode}: {text}");
             await output.WriteLineAsync(text);
         }
         catch (HttpRequestException e)
         {
-            throw new StartupException(ExitCode.Failed, $"{asked} does not answer: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"The request to {asked} failed: {e.Message}", e);
         }
         catch (TaskCanceledException e) when (!stopping.IsCancellationRequested)
         {
-            throw new StartupException(ExitCode.Failed, $"{asked} has not answered for {Patience.TotalSeconds:0} s.", e);
+            throw new StartupException(ExitCode.Failed, $"{asked} did not respond within {Patience.TotalSeconds:0} s.", e);
         }
     }
 
     /// <summary>
-    /// As the silo has noted it: the options of this command need not be the silo's, which may have been started with further words. It
-    /// is known by its certificate, whatever name is in that.
+    /// Reads the address that the local silo recorded, because the silo may have been started with different options
+    /// than this command. The silo is authenticated by its certificate fingerprint, regardless of the names in the
+    /// certificate.
     /// </summary>
     private static (Uri Address, RemoteCertificateValidationCallback? Trust) OwnSilo(string[] args)
     {
         string folder = StorageOptionsReader.ReadDataFolder(SiloConfiguration.Load(args));
         (Uri address, string? fingerprint) = SiloAddressFile.Read(folder) ?? throw new StartupException(
             ExitCode.Failed,
-            $"No silo has served from the data folder {folder} yet. If this is another one's, name it with Coordinator__DataFolder in the "
-            + "environment or with --data, or name the silo with --url.");
+            $"No server has run from the data folder {folder} yet. Specify another data folder with --data or the environment variable Coordinator__DataFolder, or specify the server with --url.");
         return (
             ListenAddress.ReachableFromHere(address),
             fingerprint is null ? null : SiloTrust.Of(new CoordinatorClientOptions { CertificateFingerprint = fingerprint }));

@@ -3,10 +3,11 @@ using Coordinator.Grains.Storage;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>
-/// A snapshot file in the making, under a name of its own beside the wanted one. Invariant: it takes the wanted name only
-/// when it was read back, verified, and is on the disk; and never that of a file that is there.
-/// </summary>
+/// <summary>A snapshot file that is being written under a temporary name.</summary>
+/// <remarks>
+/// Invariant: the file gets its final name only after it has been flushed to disk, read back and verified. An existing
+/// file is never overwritten.
+/// </remarks>
 internal sealed class NewSnapshotFile : IAsyncDisposable
 {
     private readonly string _partial;
@@ -19,12 +20,13 @@ internal sealed class NewSnapshotFile : IAsyncDisposable
         Stream = stream;
     }
 
-    /// <summary>Absolute.</summary>
+    /// <summary>The absolute final path.</summary>
     public string Path { get; }
 
     public FileStream Stream { get; }
 
-    /// <exception cref="StartupException">There is such a file already, or none can be made.</exception>
+    /// <summary>Creates the temporary file.</summary>
+    /// <exception cref="StartupException">The target already exists, or the file cannot be created.</exception>
     public static NewSnapshotFile Create(string file)
     {
         string path = System.IO.Path.GetFullPath(file);
@@ -33,7 +35,7 @@ internal sealed class NewSnapshotFile : IAsyncDisposable
         string partial = $"{path}.{Guid.NewGuid():N}.partial";
         try
         {
-            // Whoever reads it reads all that the group holds.
+            // Restrict access, because the file contains all data of the group.
             FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };
             if (!OperatingSystem.IsWindows())
                 options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -41,19 +43,20 @@ internal sealed class NewSnapshotFile : IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new StartupException(ExitCode.Failed, $"{path} cannot be written: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to write {path}: {e.Message}", e);
         }
     }
 
-    /// <summary>Reads back what was written.</summary>
-    /// <exception cref="StartupException">It is damaged.</exception>
+    /// <summary>Flushes the file, and reads it back to verify it.</summary>
+    /// <exception cref="StartupException">The file is corrupt.</exception>
     public SnapshotFile Verify()
     {
         Stream.Flush(flushToDisk: true);
         return RestoreOptions.OpenFile(_partial);
     }
 
-    /// <exception cref="StartupException">Somebody has made a file of the wanted name meanwhile.</exception>
+    /// <summary>Renames the file to its final name.</summary>
+    /// <exception cref="StartupException">A file with that name was created in the meantime.</exception>
     public void Keep()
     {
         try
@@ -68,7 +71,8 @@ internal sealed class NewSnapshotFile : IAsyncDisposable
         FlushNameOf(Path);
     }
 
-    /// <exception cref="StartupException">After a power failure the name may be gone.</exception>
+    /// <summary>Flushes the directory entry of <paramref name="path"/> to disk.</summary>
+    /// <exception cref="StartupException">The flush failed, so the entry may be lost in a power failure.</exception>
     public static void FlushNameOf(string path)
     {
         try
@@ -78,7 +82,7 @@ internal sealed class NewSnapshotFile : IAsyncDisposable
         catch (IOException e)
         {
             throw new StartupException(
-                ExitCode.Failed, $"{path} was written, but its name may not be on the disk: {e.Message} Keep another copy.", e);
+                ExitCode.Failed, $"{path} was written, but its directory entry may not be durable: {e.Message} Keep another copy.", e);
         }
     }
 
@@ -90,5 +94,5 @@ internal sealed class NewSnapshotFile : IAsyncDisposable
     }
 
     private static StartupException Exists(string path) =>
-        new(ExitCode.Failed, $"{path} is there already, and is not overwritten: choose another name.");
+        new(ExitCode.Failed, $"{path} already exists and will not be overwritten. Choose another name.");
 }

@@ -2,10 +2,11 @@ using Coordinator.Grains.Backup;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>
-/// A folder of snapshot files in the making, one of each group, under a name of its own beside the wanted one. Invariant: it
-/// takes the wanted name only when each of them is whole, verified and on the disk; and never that of one that is there.
-/// </summary>
+/// <summary>A folder with one snapshot file per group that is being written under a temporary name.</summary>
+/// <remarks>
+/// Invariant: the folder gets its final name only after all files are complete, verified and durable. An existing
+/// folder is never overwritten.
+/// </remarks>
 internal sealed class NewSnapshotFolder : IDisposable
 {
     private readonly string _partial;
@@ -17,10 +18,11 @@ internal sealed class NewSnapshotFolder : IDisposable
         _partial = partial;
     }
 
-    /// <summary>Absolute.</summary>
+    /// <summary>The absolute final path.</summary>
     public string Path { get; }
 
-    /// <exception cref="StartupException">There is such a folder already, or none can be made.</exception>
+    /// <summary>Creates the temporary folder.</summary>
+    /// <exception cref="StartupException">The target already exists, or the folder cannot be created.</exception>
     public static NewSnapshotFolder Create(string folder)
     {
         string path = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(folder));
@@ -37,12 +39,13 @@ internal sealed class NewSnapshotFolder : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new StartupException(ExitCode.Failed, $"{path} cannot be made: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to create {path}: {e.Message}", e);
         }
     }
 
-    /// <param name="write">Writes the group's file.</param>
-    /// <exception cref="StartupException">What was written is damaged.</exception>
+    /// <summary>Writes and verifies the snapshot file of one group.</summary>
+    /// <param name="write">Writes the file's content.</param>
+    /// <exception cref="StartupException">The written file is corrupt.</exception>
     public async Task<SnapshotFile> AddAsync(int group, Func<Stream, Task> write)
     {
         await using NewSnapshotFile target = NewSnapshotFile.Create(System.IO.Path.Combine(_partial, $"group-{group}.snapshot"));
@@ -52,7 +55,8 @@ internal sealed class NewSnapshotFolder : IDisposable
         return made;
     }
 
-    /// <exception cref="StartupException">Somebody has made something of the wanted name meanwhile.</exception>
+    /// <summary>Renames the folder to its final name.</summary>
+    /// <exception cref="StartupException">A file or folder with that name was created in the meantime.</exception>
     public void Keep()
     {
         try
@@ -74,5 +78,5 @@ internal sealed class NewSnapshotFolder : IDisposable
     }
 
     private static StartupException Exists(string path) =>
-        new(ExitCode.Failed, $"{path} is there already, and nothing is put into it: choose another name.");
+        new(ExitCode.Failed, $"{path} already exists and will not be modified. Choose another name.");
 }

@@ -5,22 +5,24 @@ using Coordinator.Client.Connection;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>The commands for operators, such as snapshot and recover: the program does one thing and ends.</summary>
+/// <summary>
+/// Runs the operator commands, such as <c>snapshot</c> and <c>recover</c>. The process exits after the command.
+/// </summary>
 internal static class OperatorCommands
 {
     public const string Commands = $"""
-          snapshot save FILE [--url URL] [--group N]   what a group is now, into a new file (default {ListenAddress.Default}, 0)
-          snapshot save FOLDER --all [--url URL]   what all groups are, a file of each into a new folder
-          snapshot show FILE|FOLDER        verify a file, or all in a folder, and print what is in it
-          recover plan SILO… [--group N|--all]   what is left of a group that has lost its quorum; changes nothing
-          recover rebuild FILE SILO… [--group N]   what is left, into a new file for --restore; asks first, or --yes CLUSTERID
-          recover rebuild FOLDER SILO… --all   the same of all groups, a file of each into a new folder
+          snapshot save FILE [--url URL] [--group N]   save a group to a new snapshot file (default {ListenAddress.Default}, 0)
+          snapshot save FOLDER --all [--url URL]   save all groups to a new folder, one file per group
+          snapshot show FILE|FOLDER        verify a snapshot file, or all files in a folder, and print a summary
+          recover plan SILO… [--group N|--all]   show what can be recovered from a group that lost its quorum (read-only)
+          recover rebuild FILE SILO… [--group N]   write the recoverable state to a new file for --restore; --yes CLUSTERID skips the prompt
+          recover rebuild FOLDER SILO… --all   rebuild all groups into a new folder, one file per group
 
-          certificates FOLDER [NAME…]      an authority, and a certificate for silos at these names and on this machine
-          health [ready|started|live] [--url URL]  exit code 0 if the silo is ready (default), has been since it was started, or answers;
-                                           without a URL that of the data folder
+          certificates FOLDER [NAME…]      create a CA and a server certificate for these names and this machine
+          health [ready|started|live] [--url URL]  exit with 0 if the server is ready (default), has been ready once, or responds;
+                                           without --url, check the server of the data folder
 
-          SILO: --config FILE or --data FOLDER of a stopped silo, or --database CONNECTIONSTRING of its database
+          SILO: --config FILE or --data FOLDER of a stopped server, or --database CONNECTIONSTRING of its database
         """;
 
     public static bool Knows(IReadOnlyList<string> args) => args is ["snapshot" or "recover" or "certificates" or "health", ..];
@@ -46,7 +48,7 @@ internal static class OperatorCommands
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            await Console.Error.WriteLineAsync("Stopped; nothing was kept.");
+            await Console.Error.WriteLineAsync("Canceled. Nothing was saved.");
             return ExitCode.Forced;
         }
         finally
@@ -58,11 +60,12 @@ internal static class OperatorCommands
     /// <summary>Parses the value of --group. Returns null if the option is absent.</summary>
     /// <exception cref="StartupException">The value is not a group number, or --all is also specified.</exception>
     public static int? GroupOf(string? text, bool isAll) => text is null ? null
-        : isAll ? throw new StartupException(ExitCode.BadOptions, $"It is --group or --all. There are:\n\n{OperatorCommands.Commands}")
+        : isAll ? throw new StartupException(ExitCode.BadOptions, $"--group and --all cannot be combined. Usage:\n\n{OperatorCommands.Commands}")
         : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int group) ? group
-        : throw new StartupException(ExitCode.BadOptions, $"--group is \"{text}\": allowed is the number of a group, from 0 on.");
+        : throw new StartupException(ExitCode.BadOptions, $"--group is \"{text}\", but must be a group number (0 or greater).");
 
-    /// <exception cref="StartupException">It is not understood, or cannot be done.</exception>
+    /// <summary>Runs a command.</summary>
+    /// <exception cref="StartupException">The command is invalid or has failed.</exception>
     internal static Task RunAsync(string[] args, CancellationToken stopping)
     {
         Argument<string> path = new("path");
@@ -70,7 +73,7 @@ internal static class OperatorCommands
         // These are arrays because an option may be repeated. The last value wins.
         Option<string[]> url = new("--url"), group = new("--group"), yes = new("--yes");
         Option<bool> all = new("--all") { Arity = ArgumentArity.Zero };
-        RecoverOptions recover = new($"Which silos are left? There are:\n\n{OperatorCommands.Commands}");
+        RecoverOptions recover = new($"Specify at least one remaining server. Usage:\n\n{OperatorCommands.Commands}");
         Command root = new("coordinator")
         {
             new Command("snapshot") { new Command("save") { path, url, group, all }, new Command("show") { path } },
@@ -95,7 +98,7 @@ internal static class OperatorCommands
             "certificates" when !Target().StartsWith('-') => CertificatesCommand.RunAsync(Target(), parsed.GetValue(names) ?? [], Console.Out),
             "health" => HealthCommand.RunAsync(args[1..], Console.Out, stopping),
             _ => throw new StartupException(
-                ExitCode.BadOptions, $"\"{RedactedArguments.All(args)}\" is not understood. There are:\n\n{Commands}"),
+                ExitCode.BadOptions, $"\"{RedactedArguments.All(args)}\" is not a valid command. Usage:\n\n{Commands}"),
         };
 
         string Target() => parsed.GetRequiredValue(path);

@@ -5,11 +5,12 @@ using Coordinator.Replica;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>
-/// The commands "recover plan" and "recover rebuild". Invariant: stored data is only read. A rebuild makes a snapshot
-/// file, of which --restore makes a new cluster.
-/// </summary>
-/// <param name="output">For people.</param>
+/// <summary>Implements the <c>recover plan</c> and <c>recover rebuild</c> commands.</summary>
+/// <remarks>
+/// Invariant: stored data is never modified. A rebuild writes a snapshot file, from which <c>--restore</c> creates a
+/// new cluster.
+/// </remarks>
+/// <param name="output">Receives the human-readable report.</param>
 internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? selectedGroup, bool isAll, TextWriter output)
 {
     /// <param name="path">A file, or with --all a folder with one of each group.</param>
@@ -26,10 +27,12 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         target.Keep();
         await SnapshotShowCommand.WriteAsync(output, target.Path, made);
         await output.WriteLineAsync(
-            "Start a silo on an empty data folder with --restore and this file. Never start one of the old silos again.");
+            "Start a server with an empty data folder and pass this file to --restore. Never start any of the old servers again.");
     }
 
-    /// <summary>A group that has a quorum is rebuilt with the others: they are restored together.</summary>
+    /// <summary>
+    /// Rebuilds all groups, including those that still have a quorum, because all groups are restored together.
+    /// </summary>
     private async Task RebuildAllAsync(string folder, string? confirmedId, CancellationToken stopping)
     {
         using NewSnapshotFolder target = NewSnapshotFolder.Create(folder);
@@ -38,7 +41,7 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         target.Keep();
         await SnapshotShowCommand.RunAsync(target.Path, output);
         await output.WriteLineAsync(
-            "Start silos on empty data folders with --restore and this folder. Never start one of the old silos again.");
+            "Start servers with empty data folders and pass this folder to --restore. Never start any of the old servers again.");
     }
 
     private async Task<IReadOnlyList<RecoveryPlan>> ConfirmedAsync(string? confirmedId, CancellationToken stopping)
@@ -47,19 +50,20 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         if (plans.All(plan => plan.HasQuorum))
         {
             throw new StartupException(
-                ExitCode.Failed, "Nothing was made: a quorum is here. Start its silos; what is lost can be replaced then.");
+                ExitCode.Failed, "No rebuild is needed, because the remaining peers form a quorum. Start their servers, and then replace the lost peers.");
         }
         await ConfirmAsync(plans[0], confirmedId, stopping);
         return plans;
     }
 
-    /// <returns>One for each group that was asked for.</returns>
+    /// <summary>Runs <c>recover plan</c>.</summary>
+    /// <returns>One plan for each requested group.</returns>
     public async Task<IReadOnlyList<RecoveryPlan>> PlanAsync(CancellationToken stopping)
     {
         List<SurvivingDatabase> databases = [];
         foreach (SiloToRecover silo in silos)
             databases.Add(await silo.ReadAsync(stopping));
-        // Databases of two clusters are refused by the first plan.
+        // The first plan rejects databases that belong to different clusters.
         int?[] groups = isAll ? [.. Enumerable.Range(0, databases.Max(one => one.Groups)).Select(group => (int?)group)] : [selectedGroup];
         List<RecoveryPlan> plans = [];
         foreach (int? group in groups)
@@ -85,11 +89,11 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
     {
         if (typed is null)
         {
-            await output.WriteAsync("What is lost will be given up. Type the cluster's id to go on: ");
+            await output.WriteAsync("The rebuild permanently abandons all data on the lost peers. Type the cluster ID to continue: ");
             typed = await StandardInput.ReadLineAsync(stopping);
         }
         if (!Guid.TryParse(typed, out Guid id) || id != plan.ClusterId)
-            throw new StartupException(ExitCode.Failed, $"Nothing was made: \"{typed}\" is not the cluster's id, {plan.ClusterId}.");
+            throw new StartupException(ExitCode.Failed, $"The rebuild was canceled because \"{typed}\" does not match the cluster ID {plan.ClusterId}.");
     }
 
     private static async Task WriteAsync(Stream to, RecoveryPlan plan, CancellationToken stopping)

@@ -8,9 +8,9 @@ internal sealed class RecoverOptions(string noSilosMessage)
 {
     private readonly Option<string[]>[] _silos =
     [
-        new("--data") { Description = "Data folder of a stopped silo with a private PostgreSQL; repeat each of these for several.", HelpName = "folder" },
-        new("--config") { Description = "Configuration file of a stopped silo.", HelpName = "file" },
-        new("--database") { Description = "Connection string of a stopped silo's database.", HelpName = "text" },
+        new("--data") { Description = "The data folder of a stopped server with a private PostgreSQL. Repeat --data, --config or --database for each server.", HelpName = "folder" },
+        new("--config") { Description = "The configuration file of a stopped server.", HelpName = "file" },
+        new("--database") { Description = "The connection string of a stopped server's database.", HelpName = "text" },
     ];
 
     private readonly Option<bool> _all = new("--all") { Description = "All groups." };

@@ -8,12 +8,14 @@ using Npgsql;
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// A stopped silo whose database is read, found by its configuration, its data folder or a connection string. A private
-/// PostgreSQL is started for that under the data folder's lock, so that no silo uses it meanwhile.
+/// A stopped silo whose database is read for recovery. It is specified by its configuration file, data folder or
+/// connection string. A private PostgreSQL is started under the data folder's lock, so that no silo uses it at the same
+/// time.
 /// </summary>
 internal sealed record SiloToRecover(string Option, string Value)
 {
-    /// <exception cref="StartupException">It cannot be read.</exception>
+    /// <summary>Reads the silo's database.</summary>
+    /// <exception cref="StartupException">The database cannot be read.</exception>
     public async Task<SurvivingDatabase> ReadAsync(CancellationToken stopping)
     {
         try
@@ -29,7 +31,7 @@ internal sealed record SiloToRecover(string Option, string Value)
             if (hasDatabaseForEachPeer)
             {
                 throw new RecoveryException(
-                    $"{Value} names a database for each peer, and of those some are lost: name each that is left, with --database.");
+                    $"{Value} configures a separate database for each peer. Specify each remaining database with --database instead.");
             }
             SurvivingDatabase found = options.ConnectionString is { } given
                 ? await ReadAsync(given, stopping)
@@ -42,8 +44,8 @@ internal sealed record SiloToRecover(string Option, string Value)
         }
         catch (Exception e) when (e is NpgsqlException or DatabaseRefusedException)
         {
-            // The value is not repeated: it may hold a password.
-            throw new StartupException(ExitCode.NoPostgres, $"The database of {Option} cannot be read: {e.Message}", e);
+            // Omit the option's value, because it may contain a password.
+            throw new StartupException(ExitCode.NoPostgres, $"Failed to read the database specified by {Option}: {e.Message}", e);
         }
     }
 
@@ -52,9 +54,9 @@ internal sealed record SiloToRecover(string Option, string Value)
 
     private static async Task<SurvivingDatabase> ReadPrivateAsync(StorageOptions options, CancellationToken stopping)
     {
-        // A silo would make what is missing; here that would be an empty cluster in the place of a lost one.
+        // Check first, because starting the private PostgreSQL would create an empty cluster in place of a lost one.
         if (!File.Exists(Path.Combine(options.DataFolder, ServerPassword.FileName)) || !PostgresFolder.HasClusterFor(options.DataFolder))
-            throw new RecoveryException($"{options.DataFolder} is no data folder with a private PostgreSQL, or that is lost.");
+            throw new RecoveryException($"{options.DataFolder} is not a data folder with a private PostgreSQL, or its PostgreSQL data is lost.");
         using DataFolder folder = DataFolder.Open(options.DataFolder);
         using PrivatePostgres postgres = new(folder.Path, options.Postgres, NullLogger.Instance, TimeProvider.System);
         try

@@ -3,17 +3,19 @@ using Coordinator.Client.Connection;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>The silo that a command names by its URL, and whom it trusts there.</summary>
+/// <summary>Parses the silo URL of a command, and determines which server certificates to trust.</summary>
 internal static class SiloUrl
 {
-    /// <param name="url">Also as the silo is told where to listen.</param>
-    /// <exception cref="StartupException">It is no such URL.</exception>
+    /// <summary>Parses a silo URL.</summary>
+    /// <param name="url">The URL, which can also be given as a listen address.</param>
+    /// <exception cref="StartupException">The URL is invalid.</exception>
     public static Uri Parse(string url) => Uri.TryCreate(ListenAddress.ReachableFromHere(url), UriKind.Absolute, out Uri? silo) && silo.Scheme is "http" or "https"
         ? silo
         : throw new StartupException(
-            ExitCode.BadOptions, $"\"{url}\" is no URL of a silo, such as {ListenAddress.Default}.");
+            ExitCode.BadOptions, $"\"{url}\" is not a valid server URL, such as {ListenAddress.Default}.");
 
-    /// <exception cref="StartupException">The authority's file cannot be used.</exception>
+    /// <summary>Returns the certificate validation that the environment variables configure.</summary>
+    /// <exception cref="StartupException">The CA file cannot be read.</exception>
     public static RemoteCertificateValidationCallback? TrustOfEnvironment()
     {
         try

@@ -6,7 +6,7 @@ using Coordinator.Client.Connection;
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// Fetches snapshots from a silo over HTTP. A silo that sends nothing for too long counts as gone.
+/// Downloads snapshots from a silo over HTTP. A download fails if the silo sends no data for too long.
 /// </summary>
 internal sealed class SnapshotClient : IDisposable
 {
@@ -16,8 +16,8 @@ internal sealed class SnapshotClient : IDisposable
     private readonly HttpClient _http;
     private readonly Uri _silo;
 
-    /// <param name="options">Whom to trust, and the access token.</param>
-    /// <exception cref="StartupException">It is no such URL, or the authority's file cannot be used.</exception>
+    /// <param name="options">The certificate trust settings and the access token.</param>
+    /// <exception cref="StartupException">The URL is invalid, or the CA file cannot be read.</exception>
     public SnapshotClient(string url, CoordinatorClientOptions options)
     {
         _silo = SiloUrl.Parse(url);
@@ -33,7 +33,8 @@ internal sealed class SnapshotClient : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    /// <exception cref="StartupException">The silo does not answer.</exception>
+    /// <summary>Returns the number of groups in the cluster.</summary>
+    /// <exception cref="StartupException">The silo did not respond.</exception>
     public Task<int> CountGroupsAsync(CancellationToken stopping) => AskAsync("/v1/status", waits: false, async (response, silence) =>
     {
         using JsonDocument status = await JsonDocument.ParseAsync(
@@ -41,8 +42,9 @@ internal sealed class SnapshotClient : IDisposable
         return status.RootElement.GetProperty("groups").GetArrayLength();
     }, stopping);
 
-    /// <param name="waits">Whether to wait while the silo sends another snapshot; otherwise that is an error.</param>
-    /// <exception cref="StartupException">The silo has not sent it.</exception>
+    /// <summary>Downloads a group's snapshot.</summary>
+    /// <param name="waits">Whether to wait, instead of failing, while the silo sends another snapshot.</param>
+    /// <exception cref="StartupException">The download failed.</exception>
     public Task FetchAsync(int group, Stream to, bool waits, CancellationToken stopping) => AskAsync(
         $"/v1/groups/{group}/snapshot", waits, async (response, silence) =>
         {
@@ -72,23 +74,26 @@ internal sealed class SnapshotClient : IDisposable
                 if (!waits || response.StatusCode != HttpStatusCode.TooManyRequests)
                 {
                     string problem = await response.Content.ReadAsStringAsync(silence.Token);
-                    throw new StartupException(ExitCode.Failed, $"{from} refused: {ReasonOf(problem) ?? response.StatusCode.ToString()}");
+                    throw new StartupException(ExitCode.Failed, $"{from} rejected the request: {ReasonOf(problem) ?? response.StatusCode.ToString()}");
                 }
                 await Task.Delay(AskAgain, silence.Token);
             }
         }
         catch (OperationCanceledException e) when (!stopping.IsCancellationRequested)
         {
-            throw new StartupException(ExitCode.Failed, $"{from} has sent nothing for {Silence.TotalSeconds:0} s.", e);
+            throw new StartupException(ExitCode.Failed, $"{from} sent no data for {Silence.TotalSeconds:0} s.", e);
         }
         catch (Exception e) when (e is HttpRequestException or IOException or JsonException or KeyNotFoundException
             or InvalidOperationException)
         {
-            throw new StartupException(ExitCode.Failed, $"The snapshot cannot be had from {from}: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to download the snapshot from {from}: {e.Message}", e);
         }
     }
 
-    /// <summary>The detail of the problem that the silo has answered; null: the answer is none.</summary>
+    /// <summary>
+    /// Returns the code and detail of a problem details response, or <see langword="null"/> if the response has another
+    /// format.
+    /// </summary>
     private static string? ReasonOf(string problem)
     {
         try

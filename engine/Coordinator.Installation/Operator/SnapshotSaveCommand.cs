@@ -3,17 +3,16 @@ using Coordinator.Grains.Backup;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>
-/// Fetches a group's snapshot from a silo, or those of all groups. Invariant: a file or folder of the wanted name is whole,
-/// verified and durable, or isn't there.
-/// </summary>
+/// <summary>Downloads the snapshot of one group or of all groups from a silo.</summary>
+/// <remarks>Invariant: the target file or folder exists only if it is complete, verified and durable.</remarks>
 internal static class SnapshotSaveCommand
 {
-    /// <param name="path">Of a new file; of a new folder if it is for all groups.</param>
-    /// <param name="group">Null: all.</param>
-    /// <param name="options">Whom to trust, and the access token.</param>
-    /// <param name="shows">Whether to print what was saved.</param>
-    /// <exception cref="StartupException">The file or folder is there already, or the silo has not sent all.</exception>
+    /// <summary>Saves the snapshot of one group or of all groups.</summary>
+    /// <param name="path">The new file, or the new folder if all groups are saved.</param>
+    /// <param name="group">The group, or <see langword="null"/> for all groups.</param>
+    /// <param name="options">The certificate trust settings and the access token.</param>
+    /// <param name="shows">Whether to print a summary.</param>
+    /// <exception cref="StartupException">The file or folder already exists, or the download failed.</exception>
     public static async Task SaveAsync(
         string path, int? group, string url, CoordinatorClientOptions options, CancellationToken stopping, bool shows = true)
     {
@@ -35,7 +34,8 @@ internal static class SnapshotSaveCommand
     {
         using NewSnapshotFolder target = NewSnapshotFolder.Create(folder);
         int groups = await source.CountGroupsAsync(stopping);
-        // The silo sends one at a time, and may not have noticed yet that the one before has arrived.
+        // Wait if necessary. The silo sends one snapshot at a time and may not have noticed yet that the previous
+        // download has finished.
         for (int group = 0; group < groups; group++)
             await target.AddAsync(group, stream => source.FetchAsync(group, stream, waits: true, stopping));
         target.Keep();

@@ -4,10 +4,11 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>Verifies a snapshot file, or all in a folder, and prints what is in it.</summary>
+/// <summary>Verifies a snapshot file, or all files in a folder, and prints a summary.</summary>
 internal static class SnapshotShowCommand
 {
-    /// <exception cref="StartupException">It cannot be read, or is damaged.</exception>
+    /// <summary>Runs the command.</summary>
+    /// <exception cref="StartupException">A file is unreadable or corrupt.</exception>
     public static async Task RunAsync(string file, TextWriter? output = null)
     {
         output ??= Console.Out;
@@ -21,10 +22,9 @@ internal static class SnapshotShowCommand
             await WriteLineAsync(output, one, RestoreOptions.OpenFile(one));
     }
 
-    /// <summary>One of several.</summary>
+    /// <summary>Prints a one-line summary of one of several files.</summary>
     public static Task WriteLineAsync(TextWriter output, string path, SnapshotFile file) => output.WriteLineAsync(
-        $"{path}: whole, group {file.Header.Group} of cluster {file.Header.ClusterId}, revision {file.Header.Revision}, "
-        + $"{StateContents.Of(file.State).Keys} keys, sha256 {Convert.ToHexStringLower(file.Sha256.Span)}");
+        $"{path}: valid, group {file.Header.Group} of cluster {file.Header.ClusterId}, revision {file.Header.Revision}, {StateContents.Of(file.State).Keys} keys, sha256 {Convert.ToHexStringLower(file.Sha256.Span)}");
 
     public static async Task WriteAsync(TextWriter output, string path, SnapshotFile file)
     {
@@ -40,14 +40,14 @@ internal static class SnapshotShowCommand
             ("compacted", $"up to revision {contents.CompactedRevision}"),
             ("log time", string.Create(CultureInfo.InvariantCulture, $"{header.LogTimeUs / 1e6:0.000000} s")),
             ("feature level", Text(header.FeatureLevel)),
-            ("keys", $"{contents.Keys}, of which {contents.BoundKeys} end with their sessions"),
+            ("keys", $"{contents.Keys}, of which {contents.BoundKeys} are bound to sessions"),
             ("sessions", Text(contents.Sessions)),
-            ("holdings", $"{contents.Holdings}, of which {contents.Leases} are leases; {contents.Waits} wait"),
+            ("holdings", $"{contents.Holdings}, of which {contents.Leases} are leases; {contents.Waits} waiting"),
             ("longest hold", $"{TimeSpan.FromMicroseconds(contents.LongestHoldUs)}"),
             ("state", $"{header.StateBytes} bytes"),
             ("sha256", Convert.ToHexStringLower(file.Sha256.Span)),
         ];
-        await output.WriteLineAsync($"{path}: whole");
+        await output.WriteLineAsync($"{path}: valid");
         foreach ((string name, string value) in lines)
             await output.WriteLineAsync($"  {name,-14} {value}");
     }

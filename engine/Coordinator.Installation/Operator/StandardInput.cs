@@ -1,9 +1,11 @@
 namespace Coordinator.Installation.Operator;
 
-/// <summary>The standard input. A read of it can't be cancelled, so it is left behind when the program is to stop.</summary>
+/// <summary>
+/// Reads from standard input with cancellation. The read itself cannot be canceled, so it is abandoned instead.
+/// </summary>
 internal static class StandardInput
 {
-    /// <summary>All of it, byte by byte.</summary>
+    /// <summary>Reads all input as raw bytes.</summary>
     public static Task<byte[]> ReadAsync(CancellationToken cancelled) => Task.Run(
         () =>
         {
@@ -14,6 +16,6 @@ internal static class StandardInput
         },
         CancellationToken.None).WaitAsync(cancelled);
 
-    /// <summary>Null: there is none any more.</summary>
+    /// <summary>Reads one line, or returns <see langword="null"/> at the end of the input.</summary>
     public static Task<string?> ReadLineAsync(CancellationToken cancelled) => Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(cancelled);
 }

@@ -4,15 +4,21 @@ using System.Text;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Runs a program to its end and keeps what it wrote. It has ended when its process has, not when its output has: what it leaves
-/// running may hold that open, as on Windows the server does that pg_ctl starts.
+/// Runs a child process to completion and captures its output. It waits for the process to exit, not for the output
+/// pipes to close, because a process that it started can keep them open. On Windows, the server that <c>pg_ctl</c>
+/// starts does so.
 /// </summary>
 internal static class ChildProgram
 {
-    /// <summary>All that a program wrote is there when it ends; on a busy machine it may be read later.</summary>
+    /// <summary>
+    /// How long to wait for the remaining output after the process exits. On a busy machine, reading can lag behind.
+    /// </summary>
     private static readonly TimeSpan OutputPatience = TimeSpan.FromSeconds(3);
 
-    /// <param name="leavesServer">If it succeeds, something goes on that it has started: its output is not waited for then.</param>
+    /// <summary>Runs the process.</summary>
+    /// <param name="leavesServer">
+    /// Whether a successful run leaves another process running, in which case the output is not awaited.
+    /// </param>
     public static async Task<ProgramResult> RunAsync(
         ProcessStartInfo start, CancellationToken cancellationToken, bool leavesServer = false)
     {
@@ -39,7 +45,9 @@ internal static class ChildProgram
         return new ProgramResult(process.ExitCode, (output.Text + errors.Text).Trim());
     }
 
-    /// <summary>What has been read of a pipe so far. On a thread of its own, which may be held up for as long as a server runs.</summary>
+    /// <summary>
+    /// Collects the text from a pipe. It reads on a dedicated thread, which can block for as long as a server runs.
+    /// </summary>
     private sealed class Output
     {
         private readonly StringBuilder _text = new();

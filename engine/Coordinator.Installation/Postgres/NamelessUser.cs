@@ -3,17 +3,18 @@ using System.Diagnostics;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// initdb refuses a user whom the system has no name for, as containers run under any number. The library nss_wrapper lends
-/// one, to that program alone.
+/// Lets <c>initdb</c> run under a user ID that has no name, as is common in containers. <c>initdb</c> rejects such a
+/// user, so the <c>nss_wrapper</c> library supplies a name for that process only.
 /// </summary>
 internal static class NamelessUser
 {
     private const string Library = "libnss_wrapper.so";
     private static readonly string[] LibraryFolders = ["/usr/lib", "/usr/lib64"];
 
-    /// <param name="initdb">As the silo's own user, if it is to be changed.</param>
-    /// <param name="path">Where files may be made: this, with something behind it.</param>
-    /// <exception cref="StartupException">The user has no name, and there is no such library.</exception>
+    /// <summary>Configures <c>nss_wrapper</c> for the process if the current user has no name.</summary>
+    /// <param name="initdb">The start info to modify.</param>
+    /// <param name="path">The path prefix for the temporary passwd and group files.</param>
+    /// <exception cref="StartupException">The user has no name, and the library is not installed.</exception>
     public static async Task LendNameAsync(ProcessStartInfo initdb, string path, CancellationToken cancellationToken)
     {
         if (!OperatingSystem.IsLinux() || Environment.IsPrivilegedProcess
@@ -28,8 +29,7 @@ internal static class NamelessUser
             .Select(folder => Path.Combine(folder, Library))
             .FirstOrDefault(File.Exists) ?? throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The silo runs as user {user}, whom this system has no name for, and PostgreSQL's initdb wants one. Add the user, or install "
-                + $"{Library} (Debian, Ubuntu: apt install libnss-wrapper).");
+                $"The server runs as user ID {user}, which has no name on this system, but PostgreSQL's initdb requires one. Add the user, or install {Library} (Debian, Ubuntu: apt install libnss-wrapper).");
         await File.WriteAllTextAsync(path + ".passwd", $"coordinator:x:{user}:0::/:/bin/false\n", cancellationToken);
         await File.WriteAllTextAsync(path + ".group", "root:x:0:\n", cancellationToken);
         initdb.Environment["LD_PRELOAD"] = library;

@@ -4,8 +4,8 @@ using System.Text;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Makes the cluster with initdb. It appears under its name only when it is complete, so that a start that is killed
-/// half-way leaves nothing that looks like one.
+/// Creates the PostgreSQL cluster with <c>initdb</c>. The cluster gets its final name only when it is complete, so an
+/// interrupted start leaves no partial cluster.
 /// </summary>
 internal static class PostgresClusterCreator
 {
@@ -18,7 +18,8 @@ internal static class PostgresClusterCreator
         string passwordPath = Path.Combine(home.Folder, passwordName);
         try
         {
-            // Only PostgreSQL's user can enter the folder above, and it has to read the file.
+            // The file must be readable by the PostgreSQL user. This is safe, because only that user can enter the
+            // parent folder.
             await using (FileStream file = new(passwordPath, FileMode.CreateNew, FileAccess.Write))
             {
                 await file.WriteAsync(Encoding.ASCII.GetBytes(password + "\n"), cancellationToken);
@@ -43,7 +44,7 @@ internal static class PostgresClusterCreator
             if (result.ExitCode != 0)
             {
                 throw new StartupException(
-                    ExitCode.NoPostgres, $"initdb could not make a cluster in {home.Folder}:\n{result.Output}");
+                    ExitCode.NoPostgres, $"initdb failed to create a PostgreSQL cluster in {home.Folder}:\n{result.Output}");
             }
 
             home.Complete(name);

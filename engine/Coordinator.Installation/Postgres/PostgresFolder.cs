@@ -6,9 +6,9 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The folder that PostgreSQL's user owns: the cluster, complete or not there at all, and the logs. It is
-/// data/postgres, or, if that user cannot enter the folders above, one under /var/lib/coordinator that a note in the data
-/// folder names.
+/// The folder that the PostgreSQL user owns, which contains the PostgreSQL cluster and its logs. It is normally
+/// <c>data/postgres</c>. If that user cannot traverse the parent folders, it is under <c>/var/lib/coordinator</c>, and
+/// a location file in the data folder points to it.
 /// </summary>
 internal sealed class PostgresFolder
 {
@@ -27,7 +27,9 @@ internal sealed class PostgresFolder
         Folder = Path.Combine(parent, FolderName);
     }
 
-    /// <summary>The data folder, or the one in its place that the silo's user owns.</summary>
+    /// <summary>
+    /// The parent folder, which the silo's user owns. It is either the data folder or its substitute.
+    /// </summary>
     public string Parent { get; }
 
     public string Folder { get; }
@@ -36,21 +38,28 @@ internal sealed class PostgresFolder
 
     public string LogFolder => Path.Combine(Folder, LogFolderName);
 
-    /// <summary>What the server said before it opened its log.</summary>
+    /// <summary>The path of the file that captures the server's output before it opens its own log.</summary>
     public string StartLog => Path.Combine(Folder, StartLogName);
 
     public bool HasCluster => File.Exists(Path.Combine(Cluster, "PG_VERSION"));
 
-    /// <summary>Nothing is in it but logs and what is left of an initdb that was cut off: of a cluster that is gone, or was never there.</summary>
+    /// <summary>
+    /// Whether the folder contains no cluster, but at most logs and the remains of an interrupted <c>initdb</c>.
+    /// </summary>
     private bool IsEmpty => !Directory.Exists(Folder) || Directory.EnumerateFileSystemEntries(Folder).Select(Path.GetFileName)
         .All(name => name == LogFolderName || name!.StartsWith(HalfMade, StringComparison.Ordinal));
 
-    /// <summary>The major version that made the cluster; null if there is none yet.</summary>
+    /// <summary>
+    /// The PostgreSQL major version that created the cluster, or <see langword="null"/> if there is no cluster yet.
+    /// </summary>
     public int? DataMajor => HasCluster
         ? int.Parse(File.ReadAllText(Path.Combine(Cluster, "PG_VERSION")).Trim(), CultureInfo.InvariantCulture)
         : null;
 
-    /// <summary>Whether this data folder has a cluster, inside or where its note says. Creates nothing.</summary>
+    /// <summary>
+    /// Returns whether the data folder has a PostgreSQL cluster, either inside it or at the recorded location. Creates
+    /// nothing.
+    /// </summary>
     public static bool HasClusterFor(string dataFolder)
     {
         string note = Path.Combine(dataFolder, NoteName);
@@ -76,7 +85,8 @@ internal sealed class PostgresFolder
         bool isEmpty = wanted.IsEmpty;
         if (isEmpty)
         {
-            // Also where it is there: a start may have been cut off before it was the user's.
+            // Do this even if the folder exists, because an earlier start may have been interrupted before it changed
+            // the owner.
             await user.MakeFolderAsync(wanted.Folder, cancellationToken);
         }
 
@@ -90,8 +100,7 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"{wanted.Folder} holds a PostgreSQL cluster that {userName} cannot use. Start the silo as the user that it "
-                + "was started as before, or give that user the right to enter the folders above.");
+                $"{wanted.Folder} contains a PostgreSQL cluster that user {userName} cannot access. Start the server as the same user as before, or allow that user to traverse the parent folders.");
         }
 
         Directory.Delete(wanted.Folder, recursive: true);
@@ -101,10 +110,10 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// A cluster outside of the data folder belongs to one data folder. It stays with a data folder that was moved; a
-    /// copy of the data folder takes it over only when no silo uses it.
+    /// Assigns an external PostgreSQL cluster to the data folder. The cluster follows a data folder that was moved. A
+    /// copy of the data folder can take the cluster over only while no silo uses it.
     /// </summary>
-    /// <exception cref="StartupException">Silos of another data folder use the cluster.</exception>
+    /// <exception cref="StartupException">Silos of another data folder are using the cluster.</exception>
     public void ClaimFor(string dataFolder, bool isUnused)
     {
         string ownerFile = Path.Combine(Parent, OwnerName);
@@ -117,19 +126,20 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The PostgreSQL cluster of {dataFolder} is in {Parent}, where silos use it as that of {owner}. "
-                + "Stop them, or name that data folder.");
+                $"The PostgreSQL cluster of {dataFolder} is in {Parent} and is in use by servers with the data folder {owner}. Stop those servers, or use that data folder.");
         }
 
         DurableFile.Write(ownerFile, dataFolder + "\n");
     }
 
-    /// <summary>A new cluster is made under this name, and gets its own when it is complete.</summary>
+    /// <summary>
+    /// Returns the temporary name under which a new cluster is created. The cluster is renamed when it is complete.
+    /// </summary>
     public static string NameForHalfMade() => HalfMade + Path.GetRandomFileName();
 
     public void Complete(string halfMadeName) => Directory.Move(Path.Combine(Folder, halfMadeName), Cluster);
 
-    /// <summary>What an interrupted initdb left.</summary>
+    /// <summary>Deletes the remains of an interrupted <c>initdb</c>.</summary>
     public void RemoveHalfMade()
     {
         foreach (string left in Directory.EnumerateFileSystemEntries(Folder, HalfMade + "*"))
@@ -147,7 +157,7 @@ internal sealed class PostgresFolder
             }
             catch (IOException)
             {
-                // An orphaned initdb still writes there; the next start finds it at rest.
+                // An orphaned initdb is still writing there. The next start deletes the files.
             }
         }
     }
@@ -159,8 +169,7 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The PostgreSQL cluster of {dataFolder} is not in {parent}, where it belongs. Put it back, or write into {note} "
-                + "which folder it is in. To begin with an empty cluster, choose another data folder with --data.");
+                $"The PostgreSQL cluster of {dataFolder} was not found in {parent}. Move it back, or write its current folder into {note}. To start with an empty cluster, choose another data folder with --data.");
         }
 
         if (DurableFile.Read(note) is null)
@@ -171,7 +180,10 @@ internal sealed class PostgresFolder
         return new PostgresFolder(parent);
     }
 
-    /// <summary>A power failure may have emptied the note: the folder is where it was made, unless one of them was moved.</summary>
+    /// <summary>
+    /// Reads the location file. If a power failure emptied the file, returns the default location, which is correct
+    /// unless a folder was moved.
+    /// </summary>
     private static string ReadNote(string note, string dataFolder) => DurableFile.Read(note)?.Trim() ?? Elsewhere(dataFolder);
 
     private static string Elsewhere(string dataFolder) =>
@@ -192,22 +204,23 @@ internal sealed class PostgresFolder
         await user.MakeFolderAsync(home.Folder, cancellationToken);
         DurableFile.Write(Path.Combine(parent, OwnerName), dataFolder + "\n");
 
-        // The note comes last: from here on the folder is looked for.
+        // Write the location file last, because later starts expect the folder to exist once the file does.
         DurableFile.Write(note, parent + "\n");
         return home;
     }
 
-    // The data folder of the same path was deleted and made anew. Its old cluster might be missed: it is kept.
+    // The data folder at this path was deleted and recreated. Keep its old cluster in case it is still needed.
     private static void SetAside(string parent, ILogger logger)
     {
-        using (FolderLock.Take(parent)) // An older version of this program uses a cluster so.
+        // Older versions of Coordinator hold this folder lock while they use the cluster.
+        using (FolderLock.Take(parent))
         using (IDisposable? unused = SharedServerLock.TryKeepUnused(parent))
         {
             if (unused is null)
             {
                 throw new StartupException(
                     ExitCode.DataFolderInUse,
-                    $"{parent} belongs to a data folder that is no longer there, but silos still use the PostgreSQL in it. Stop them first.");
+                    $"{parent} belongs to a deleted data folder, but servers are still using its PostgreSQL. Stop them first.");
             }
 
             using Postmaster? leftOver = Postmaster.Find(new PostgresFolder(parent).Cluster);

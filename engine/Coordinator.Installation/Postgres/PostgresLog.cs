@@ -1,6 +1,6 @@
 namespace Coordinator.Installation.Postgres;
 
-/// <summary>What is logged of the private PostgreSQL, with stable event ids (1020–1031).</summary>
+/// <summary>The log messages of the private PostgreSQL. Event IDs 1020 to 1031 are stable.</summary>
 internal static partial class PostgresLog
 {
     [LoggerMessage(1020, LogLevel.Information, "Creating a private PostgreSQL {Version} cluster in {Folder}")]
@@ -9,33 +9,33 @@ internal static partial class PostgresLog
     [LoggerMessage(1021, LogLevel.Information, "Private PostgreSQL {Version} started, pid {Pid}; its log is in {LogFolder}")]
     public static partial void PostgresStarted(this ILogger logger, Version version, int pid, string logFolder);
 
-    [LoggerMessage(1022, LogLevel.Information, "Private PostgreSQL {Version} is running already, pid {Pid}: adopted; its log is in {LogFolder}")]
+    [LoggerMessage(1022, LogLevel.Information, "Adopted the private PostgreSQL {Version} that is already running with pid {Pid}; its log is in {LogFolder}")]
     public static partial void PostgresAdopted(this ILogger logger, Version version, int pid, string logFolder);
 
-    [LoggerMessage(1023, LogLevel.Warning, "The private PostgreSQL, pid {Pid}, is gone; starting it again")]
+    [LoggerMessage(1023, LogLevel.Warning, "The private PostgreSQL with pid {Pid} has exited or is unreachable. Restarting it")]
     public static partial void PostgresLost(this ILogger logger, int pid);
 
-    [LoggerMessage(1024, LogLevel.Error, "The private PostgreSQL does not start; trying again in {Delay}. {Problem}")]
+    [LoggerMessage(1024, LogLevel.Error, "The private PostgreSQL failed to start. Retrying in {Delay}. {Problem}")]
     public static partial void PostgresNotRestarted(this ILogger logger, TimeSpan delay, string problem);
 
     [LoggerMessage(1025, LogLevel.Information, "Private PostgreSQL stopped ({Mode})")]
     public static partial void PostgresStopped(this ILogger logger, string mode);
 
-    [LoggerMessage(1026, LogLevel.Warning, "The private PostgreSQL, pid {Pid}, did not stop in the {Mode} mode; going on to the next")]
+    [LoggerMessage(1026, LogLevel.Warning, "The private PostgreSQL with pid {Pid} did not stop in {Mode} mode. Escalating to the next shutdown mode")]
     public static partial void PostgresStopEscalated(this ILogger logger, int pid, string mode);
 
-    [LoggerMessage(1027, LogLevel.Warning, "User {User} cannot enter the folders above {Wanted}: the cluster is kept in {Folder} instead, as {Note} says")]
+    [LoggerMessage(1027, LogLevel.Warning, "User {User} cannot traverse the parent folders of {Wanted}, so the PostgreSQL cluster is stored in {Folder}. The location is recorded in {Note}")]
     public static partial void ClusterElsewhere(this ILogger logger, string user, string wanted, string folder, string note);
 
-    [LoggerMessage(1028, LogLevel.Warning, "{Folder} belongs to a data folder that is no longer there: set aside as {Aside}")]
+    [LoggerMessage(1028, LogLevel.Warning, "Renamed {Folder} to {Aside} because its data folder no longer exists")]
     public static partial void ClusterSetAside(this ILogger logger, string folder, string aside);
 
-    [LoggerMessage(1029, LogLevel.Information, "The pid file of PostgreSQL names process {Pid}, which is not this cluster's: passed over")]
+    [LoggerMessage(1029, LogLevel.Information, "Ignoring the stale PostgreSQL pid file, because process {Pid} does not belong to this PostgreSQL cluster")]
     public static partial void StalePidFile(this ILogger logger, int pid);
 
-    [LoggerMessage(1030, LogLevel.Information, "The private PostgreSQL runs on for the other silos that use it")]
+    [LoggerMessage(1030, LogLevel.Information, "The private PostgreSQL keeps running because other servers are using it")]
     public static partial void PostgresLeftToOthers(this ILogger logger);
 
-    [LoggerMessage(1031, LogLevel.Information, "{File} was left over from a crash without a word in it, and is deleted")]
+    [LoggerMessage(1031, LogLevel.Information, "Deleting the empty file {File}, which was left by a crash")]
     public static partial void BlankPidFile(this ILogger logger, string file);
 }

@@ -1,7 +1,10 @@
 namespace Coordinator.Installation.Postgres;
 
-/// <summary>How the private PostgreSQL is found and run.</summary>
-/// <param name="BinFolder">The folder of initdb, pg_ctl and postgres; null: search.</param>
-/// <param name="RunAs">Whom the server runs as when the silo is root.</param>
-/// <param name="StartTimeout">How long a start may take, recovery after a crash included.</param>
+/// <summary>Options that control how the private PostgreSQL is found and run.</summary>
+/// <param name="BinFolder">
+/// The folder that contains <c>initdb</c>, <c>pg_ctl</c> and <c>postgres</c>, or <see langword="null"/> to search for
+/// it.
+/// </param>
+/// <param name="RunAs">The user that PostgreSQL runs as when the silo runs as root.</param>
+/// <param name="StartTimeout">The maximum startup time, including crash recovery.</param>
 internal sealed record PostgresOptions(string? BinFolder, string RunAs, TimeSpan StartTimeout);

@@ -1,9 +1,15 @@
 namespace Coordinator.Installation.Postgres;
 
-/// <summary>One installed PostgreSQL: a folder that holds initdb, pg_ctl and postgres of one version.</summary>
+/// <summary>
+/// A PostgreSQL installation, which is a folder that contains <c>initdb</c>, <c>pg_ctl</c> and <c>postgres</c> of one
+/// version.
+/// </summary>
 internal sealed record PostgresPrograms(string Folder, Version Version)
 {
-    /// <summary>client_connection_check_interval, which rule 7 asks for, came with 14.</summary>
+    /// <summary>
+    /// The oldest supported major version. Rule 7 requires <c>client_connection_check_interval</c>, which was added in
+    /// PostgreSQL 14.
+    /// </summary>
     public const int MajorMin = 14;
 
     private static readonly string Suffix = OperatingSystem.IsWindows() ? ".exe" : "";

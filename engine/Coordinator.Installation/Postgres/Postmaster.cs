@@ -4,8 +4,8 @@ using Coordinator.Grains;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// A running postmaster, verified to be the one of its data folder: a pid alone could be a stranger's by now. Holds as
-/// long as <see cref="IsAlive"/>: a process id that is given out again is noticed.
+/// A running postmaster process that was verified to belong to its data folder, because a process ID alone can have
+/// been reused. <see cref="IsAlive"/> also detects a reused process ID.
 /// </summary>
 internal sealed class Postmaster : IDisposable
 {
@@ -27,7 +27,9 @@ internal sealed class Postmaster : IDisposable
         ? _linuxStartTicks == LinuxProcess.StartOf(Pid)
         : !_process.HasExited;
 
-    /// <summary>The live postmaster of <paramref name="clusterFolder"/>; null if none is found.</summary>
+    /// <summary>
+    /// Returns the running postmaster of <paramref name="clusterFolder"/>, or <see langword="null"/> if none is found.
+    /// </summary>
     public static Postmaster? Find(string clusterFolder)
     {
         if (PostmasterFile.Read(clusterFolder) is not { } file || OpenProcess(file.Pid) is not { } process)
@@ -46,7 +48,9 @@ internal sealed class Postmaster : IDisposable
         return null;
     }
 
-    /// <summary>Who has the process id that the pid file of a cluster names, where <see cref="Find"/> finds no postmaster.</summary>
+    /// <summary>
+    /// Determines which process has the ID in the cluster's pid file when <see cref="Find"/> finds no postmaster.
+    /// </summary>
     public static PidHolder HolderOf(PostmasterFile file, string clusterFolder)
     {
         using Process? process = OpenProcess(file.Pid);
@@ -56,7 +60,10 @@ internal sealed class Postmaster : IDisposable
             : PidHolder.Unknown;
     }
 
-    /// <summary>The postmaster and its backends, at once. Safe for the data as a power cut is: they are recovered at the next start.</summary>
+    /// <summary>
+    /// Kills the postmaster and its backends immediately. Like a power failure, this loses no committed data, because
+    /// the next start runs crash recovery.
+    /// </summary>
     public void Kill()
     {
         if (IsAlive)
@@ -79,13 +86,17 @@ internal sealed class Postmaster : IDisposable
         }
     }
 
-    /// <summary>Whether a live process is the postmaster that wrote the file; null if that cannot be seen.</summary>
+    /// <summary>
+    /// Returns whether a live process is the postmaster that wrote the file, or <see langword="null"/> if this cannot
+    /// be determined.
+    /// </summary>
     private static bool? Wrote(Process process, PostmasterFile file, string clusterFolder) =>
         OperatingSystem.IsLinux() ? WorksIn(clusterFolder, file) : StartedWith(process, file);
 
     /// <summary>
-    /// A copy of the folder has the same pid file, whose server is the original's. Root cannot look into another user's
-    /// process without CAP_SYS_PTRACE, which containers lack; its name and its command line it can read.
+    /// Returns whether the process runs in this cluster folder. A copied folder has the same pid file, which refers to
+    /// the original's server. Without <c>CAP_SYS_PTRACE</c>, which containers lack, root can read only the name and
+    /// command line of another user's process.
     /// </summary>
     private static bool? WorksIn(string clusterFolder, PostmasterFile file)
     {
@@ -95,7 +106,7 @@ internal sealed class Postmaster : IDisposable
             return false;
         }
 
-        // A postmaster works in its data folder.
+        // A postmaster's working directory is its data folder.
         if (Directory.Exists($"{process}/cwd"))
         {
             return IsSameFolder($"{process}/cwd", clusterFolder);
@@ -110,8 +121,8 @@ internal sealed class Postmaster : IDisposable
     }
 
     /// <summary>
-    /// The socket's folder, which no other server has, stands in the postmaster's command line and in no backend's, unless
-    /// an operator has started it by hand.
+    /// Identifies the postmaster by its command line. The unique socket folder appears in the postmaster's command
+    /// line, unless an operator started it manually, and never in a backend's.
     /// </summary>
     internal static bool? IsNamedIn(string commandLine, PostmasterFile file)
     {
@@ -140,11 +151,11 @@ internal sealed class Postmaster : IDisposable
         }
         catch (InvalidOperationException)
         {
-            return false; // Gone.
+            return false; // The process has exited.
         }
         catch (System.ComponentModel.Win32Exception)
         {
-            return null; // Another user's.
+            return null; // The process belongs to another user.
         }
     }
 
@@ -161,14 +172,16 @@ internal sealed class Postmaster : IDisposable
     }
 }
 
-/// <summary>Who has a process id.</summary>
+/// <summary>Identifies which process has a given process ID.</summary>
 internal enum PidHolder
 {
     Nobody,
 
-    /// <summary>Certainly not the postmaster in question.</summary>
+    /// <summary>A process that is definitely not the expected postmaster.</summary>
     Stranger,
 
-    /// <summary>A postgres, or something of which nothing can be seen: it may be that postmaster.</summary>
+    /// <summary>
+    /// A <c>postgres</c> process or a process that cannot be inspected, which may be the expected postmaster.
+    /// </summary>
     Unknown,
 }

@@ -4,20 +4,23 @@ using System.Text;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// What postmaster.pid says: the server writes it line by line as it starts and removes it as its last act. It may be
-/// left over from a process that is gone; <see cref="Postmaster"/> tells.
+/// The contents of <c>postmaster.pid</c>. The server writes the file line by line during startup and deletes it at the
+/// end of shutdown. The file can be stale, which <see cref="Postmaster"/> detects.
 /// </summary>
 internal sealed record PostmasterFile(
     int Pid, string DataFolder, DateTimeOffset StartedAt, int Port, string SocketFolder, string Status)
 {
     public const string Name = "postmaster.pid";
 
-    // No system gives out a process id this high.
+    // No operating system assigns a process ID this high.
     private const string NobodysPid = "99999999";
 
     public bool IsReady => Status == "ready";
 
-    /// <summary>Null while there is none, or none that is complete down to the socket's folder.</summary>
+    /// <summary>
+    /// Reads the file, or returns <see langword="null"/> if it is missing or has not been written up to the socket
+    /// folder yet.
+    /// </summary>
     public static PostmasterFile? Read(string clusterFolder)
     {
         try
@@ -31,8 +34,8 @@ internal sealed record PostmasterFile(
     }
 
     /// <summary>
-    /// Whether the file is there without a word in it. The server fills it in the moment after it has made it, so its
-    /// maker was killed in between, or the power failed; no server starts while it is there.
+    /// Returns whether the file exists but is blank. The server fills the file right after creating it, so a blank file
+    /// is the result of a kill or power failure in between. No server starts while it exists.
     /// </summary>
     public static bool IsBlank(string clusterFolder)
     {
@@ -48,7 +51,8 @@ internal sealed record PostmasterFile(
 
     internal static PostmasterFile? Parse(string text)
     {
-        // Pid, data folder, start time in Unix seconds, port, socket folder, address, shared memory, status.
+        // The lines are the pid, data folder, start time in Unix seconds, port, socket folder, listen address, shared
+        // memory key and status.
         string[] lines = text.Split('\n');
         return lines.Length > 5
             && int.TryParse(lines[0], NumberStyles.Integer, CultureInfo.InvariantCulture, out int pid)
@@ -61,23 +65,22 @@ internal sealed record PostmasterFile(
     }
 
     /// <summary>
-    /// Puts an impossible process id into a left-over file whose pid now belongs to another program, so that a new
-    /// server doesn't wait for that. The other lines stay: by them the server finds out whether backends of the old
-    /// postmaster still hold the shared memory, and refuses to start; without them two servers could write the same
-    /// data.
+    /// Replaces a reused process ID in a stale pid file with an impossible one, so that it does not block a new server.
+    /// The other lines are kept, because the server uses them to detect old backends that still hold the shared memory,
+    /// and then does not start. Without them, two servers could write the same data.
     /// </summary>
     public static void ReplaceStalePid(string clusterFolder)
     {
         string path = Path.Combine(clusterFolder, Name);
         if (new FileInfo(path).LinkTarget is not null)
         {
-            return; // Not the server's doing; as root, a write would go to wherever the link leads.
+            return; // PostgreSQL never creates a link here, and as root a write would follow it anywhere.
         }
 
         string text = File.ReadAllText(path);
         byte[] replaced = Encoding.UTF8.GetBytes(NobodysPid + text[text.IndexOf('\n', StringComparison.Ordinal)..]);
 
-        // Over the old text and in one piece: a crash in between must not lose the other lines.
+        // Overwrite the file in a single write, so that a crash cannot lose the other lines.
         using FileStream file = new(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
         file.Write(replaced);
         file.SetLength(replaced.Length);

@@ -4,8 +4,9 @@ using Npgsql;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The PostgreSQL that one data folder holds, used by this silo and by any others of this machine. While one of them uses
-/// it a server runs, at one address: one that dies is started again, by whoever sees it first. The last to leave stops it.
+/// Manages the private PostgreSQL of one data folder, which several silos on this machine can share. While any silo
+/// uses it, the server runs at a fixed address, and the first silo that notices a crash restarts it. The last silo to
+/// exit stops it.
 /// </summary>
 internal sealed class PrivatePostgres : IDisposable
 {
@@ -22,7 +23,9 @@ internal sealed class PrivatePostgres : IDisposable
     private ServerLauncher? _launcher;
     private Task _watch = Task.CompletedTask;
 
-    /// <param name="dataFolder">May be another silo's: its lock is not needed.</param>
+    /// <param name="dataFolder">
+    /// The data folder. It can belong to another silo, because its lock is not required.
+    /// </param>
     public PrivatePostgres(string dataFolder, PostgresOptions options, ILogger logger, TimeProvider time)
     {
         _dataFolder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataFolder));
@@ -31,14 +34,19 @@ internal sealed class PrivatePostgres : IDisposable
         _time = time;
     }
 
-    /// <summary>The folder of the cluster where that is not in the data folder; null: it is there, or not known yet.</summary>
+    /// <summary>
+    /// The location of the PostgreSQL cluster if it is outside the data folder, or <see langword="null"/> if it is
+    /// inside or not known yet.
+    /// </summary>
     public string? Elsewhere { get; private set; }
 
     /// <summary>
-    /// Makes the cluster if there is none, and starts or adopts its server. The answer is the connection string of the
-    /// coordinator's own database, which exists; it holds good over restarts of the server.
+    /// Creates the PostgreSQL cluster and the Coordinator database if necessary, and starts or adopts the server.
     /// </summary>
-    /// <exception cref="StartupException">It cannot be done. <see cref="StopAsync"/> is due all the same.</exception>
+    /// <returns>The connection string of the Coordinator database, which stays valid across server restarts.</returns>
+    /// <exception cref="StartupException">
+    /// The start failed. The caller must still call <see cref="StopAsync"/>.
+    /// </exception>
     public async Task<string> StartAsync(CancellationToken cancellationToken)
     {
         using IDisposable turn = await TakeTurnAsync(cancellationToken);
@@ -48,7 +56,7 @@ internal sealed class PrivatePostgres : IDisposable
         PostgresPrograms programs =
             await ProgramSearch.OfThisMachine(_options.BinFolder).FindAsync(home.DataMajor, cancellationToken);
 
-        // From here on the last silo that leaves may leave the server to this one, which then has to be able to stop
+        // From this point, an exiting silo can leave the server running for this one, so this one must be able to stop
         // it.
         _use = await SharedServerLock.BeginAsync(home.Parent, cancellationToken);
         _launcher = new ServerLauncher(home, programs, user, _options, _logger);
@@ -80,7 +88,9 @@ internal sealed class PrivatePostgres : IDisposable
         return address.ConnectionString(ServerAddress.Database, password);
     }
 
-    /// <summary>Also after a start that failed or was cancelled, or none at all.</summary>
+    /// <summary>
+    /// Ends this silo's use of the server. It is safe to call after a failed or canceled start, or without any start.
+    /// </summary>
     public async Task StopAsync()
     {
         await _stopping.CancelAsync();
@@ -94,7 +104,7 @@ internal sealed class PrivatePostgres : IDisposable
         }
     }
 
-    /// <summary>The last resort, when there is no time for <see cref="StopAsync"/>.</summary>
+    /// <summary>Kills the server as a last resort when there is no time for <see cref="StopAsync"/>.</summary>
     public async Task KillAsync()
     {
         if (_use?.End() == true && _launcher is not null)
@@ -130,7 +140,7 @@ internal sealed class PrivatePostgres : IDisposable
         _use.Dispose();
     }
 
-    // Of the silos that share the server, one at a time makes, starts or adopts it.
+    // Only one of the silos that share the server may create, start or adopt it at a time.
     private async Task<IDisposable> TakeTurnAsync(CancellationToken cancellationToken)
     {
         try
@@ -141,16 +151,14 @@ internal sealed class PrivatePostgres : IDisposable
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"{_dataFolder} cannot be used as the folder of a private PostgreSQL: {e.Message} Name the data folder of a "
-                + "silo that runs on this machine, and start this one as the same user.",
+                $"{_dataFolder} cannot be used as the folder of a private PostgreSQL: {e.Message} Specify the data folder of a server that runs on this machine, and start this server as the same user.",
                 e);
         }
     }
 
     private static string Describe(NpgsqlException problem) =>
         problem.SqlState == PostgresErrorCodes.TooManyConnections
-            ? $"the silos that share it have taken all of its {PrivateServerSettings.ConnectionsMax} connections (max_connections). "
-                + "Stop one of them, or give some a PostgreSQL of their own."
+            ? $"the servers that share it use all {PrivateServerSettings.ConnectionsMax} connections (max_connections). Stop one of them, or give some of them their own PostgreSQL."
             : problem.Message;
 
     private static async Task CreateDatabaseAsync(string connectionString, CancellationToken cancellationToken)
@@ -187,7 +195,7 @@ internal sealed class PrivatePostgres : IDisposable
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // The silo stops.
+            // The silo is stopping.
         }
         finally
         {
@@ -209,7 +217,8 @@ internal sealed class PrivatePostgres : IDisposable
             }
             catch (Exception e) when (e is StartupException or IOException or System.ComponentModel.Win32Exception)
             {
-                // The programs, the disk or the folder may come back: the peers are suspended, not lost.
+                // Keep retrying, because the binaries, disk or folder may become available again. The peers are only
+                // suspended until then.
                 _logger.PostgresNotRestarted(delay, e.Message);
             }
 

@@ -1,36 +1,45 @@
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The settings that the private server is started with. They stand on its command line, so that a file edited by hand
-/// cannot switch off what rule 7 asks for. No value may need quoting: pg_ctl passes them through a shell.
+/// The settings that the private PostgreSQL is started with. They are passed on the command line, so that a manually
+/// edited configuration file cannot disable what rule 7 requires. No value may need quoting, because <c>pg_ctl</c>
+/// passes them through a shell.
 /// </summary>
 internal static class PrivateServerSettings
 {
-    /// <summary>For 25 silos that take 20 each. Those that nobody takes cost 15 MB together, and no time at the start.</summary>
+    /// <summary>
+    /// The connection limit, which allows 25 silos with 20 connections each. The unused slots cost 15 MB in total and
+    /// no startup time.
+    /// </summary>
     public const int ConnectionsMax = 500;
 
     private static readonly string[] Always =
     [
-        // Rule 7. An acknowledged write outlives a power cut.
+        // Rule 7: an acknowledged write must survive a power failure.
         "fsync=on", "synchronous_commit=on", "full_page_writes=on",
 
-        // A handful of writers, one hot row for each peer, whose dead versions are to go soon.
+        // Tuned for a few writers and one hot row per peer, whose dead versions must be vacuumed quickly.
         $"max_connections={ConnectionsMax}", "shared_buffers=64MB", "jit=off", "max_parallel_workers_per_gather=0",
         "min_wal_size=64MB", "max_wal_size=512MB", "autovacuum=on", "autovacuum_naptime=5s",
 
-        // Ten times the default: an old snapshot of hundreds of megabytes has to be gone before the next ones are written.
+        // Ten times the default, so that an old snapshot of hundreds of megabytes is vacuumed before the next ones are
+        // written.
         "autovacuum_vacuum_cost_limit=2000",
 
-        // No plan needs finer statistics, and to gather those of a busy log took a fifth of the server's time.
+        // No query plan needs detailed statistics, and gathering them for a busy log costs a fifth of the server's
+        // time.
         "default_statistics_target=1",
 
-        // A log of one week, a file for each day.
+        // Keep one week of logs, with one file per day.
         "logging_collector=on", "log_directory=../" + PostgresFolder.LogFolderName, "log_filename=postgresql-%a.log",
         "log_rotation_age=1d", "log_rotation_size=0", "log_truncate_on_rotation=on", "log_checkpoints=off",
         "cluster_name=coordinator",
     ];
 
-    /// <summary>On Unix the server listens on no network at all; where there are no such sockets, on loopback.</summary>
+    /// <summary>
+    /// Builds the server's command line options. The server listens only on a Unix domain socket, or on loopback where
+    /// such sockets are not available.
+    /// </summary>
     public static string CommandLine(ServerAddress address) => string.Join(
         ' ',
         Always

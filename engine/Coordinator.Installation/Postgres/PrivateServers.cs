@@ -2,24 +2,24 @@
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The private PostgreSQL servers that a silo uses: the silos' own, and one for each peer where it is asked for. All are
-/// started together, and stopped together, each even if another one cannot be.
+/// The private PostgreSQL servers that a silo uses, which are the main server and optionally one per peer. They are
+/// started and stopped together, and a failure of one does not prevent the others from starting or stopping.
 /// </summary>
 internal sealed class PrivateServers(string folder, PostgresOptions options, ILogger logger, TimeProvider time) : IDisposable
 {
     private readonly Dictionary<string, PrivatePostgres> _servers = [];
 
-    /// <summary>As <see cref="PrivatePostgres.Elsewhere"/>, of the silos' own server.</summary>
+    /// <summary>The <see cref="PrivatePostgres.Elsewhere"/> value of the main server.</summary>
     public string? OwnElsewhere => _servers.GetValueOrDefault("")?.Elsewhere;
 
-    /// <summary>Starts or finds the silos' own server.</summary>
-    /// <returns>Its connection string.</returns>
-    /// <exception cref="StartupException">It cannot be done.</exception>
+    /// <summary>Starts or adopts the main server.</summary>
+    /// <returns>The server's connection string.</returns>
+    /// <exception cref="StartupException">The server cannot be started.</exception>
     public Task<string> StartOwnAsync(CancellationToken cancellationToken) => Add("", folder).StartAsync(cancellationToken);
 
-    /// <summary>Starts or finds a server for each of so many peers.</summary>
-    /// <returns>Their connection strings, by the names that the peers' places have.</returns>
-    /// <exception cref="StartupException">One of them cannot be started.</exception>
+    /// <summary>Starts or adopts one server per peer.</summary>
+    /// <returns>The connection strings, by database name.</returns>
+    /// <exception cref="StartupException">A server cannot be started.</exception>
     public async Task<IReadOnlyDictionary<string, string>> StartForPeersAsync(int peers, CancellationToken cancellationToken)
     {
         string[] names = [.. Enumerable.Range(1, peers).Select(peer => $"db{peer}")];
@@ -35,7 +35,7 @@ internal sealed class PrivateServers(string folder, PostgresOptions options, ILo
 
     public Task StopAsync() => Task.WhenAll(_servers.Values.Select(server => server.StopAsync()));
 
-    /// <summary>The last resort, when there is no time for <see cref="StopAsync"/>.</summary>
+    /// <summary>Kills the servers as a last resort when there is no time for <see cref="StopAsync"/>.</summary>
     public Task KillAsync() => Task.WhenAll(_servers.Values.Select(server => server.KillAsync()));
 
     public void Dispose()

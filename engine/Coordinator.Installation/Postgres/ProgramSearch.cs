@@ -5,8 +5,9 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Finds the PostgreSQL programs of this machine: the option alone if it is set; otherwise PATH, then the folders where
-/// installers put them, newest first. A data folder is opened only by the major version that made it.
+/// Finds the PostgreSQL binaries on this machine. If the option is set, only that folder is used. Otherwise, it
+/// searches <c>PATH</c> and then the standard installation folders, newest version first. An existing data folder
+/// requires the major version that created it.
 /// </summary>
 internal sealed partial class ProgramSearch(string? binFolder, string? pathVariable, IReadOnlyList<string> usualFolders)
 {
@@ -15,7 +16,10 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
     public static ProgramSearch OfThisMachine(string? binFolder) =>
         new(binFolder, Environment.GetEnvironmentVariable("PATH"), UsualFolders());
 
-    /// <param name="dataMajor">The major version of the cluster to open; null if there is none yet.</param>
+    /// <summary>Finds a suitable PostgreSQL installation.</summary>
+    /// <param name="dataMajor">
+    /// The major version of the existing PostgreSQL cluster, or <see langword="null"/> if there is none yet.
+    /// </param>
     public async Task<PostgresPrograms> FindAsync(int? dataMajor, CancellationToken cancellationToken)
     {
         List<PostgresPrograms> found = [];
@@ -47,11 +51,13 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
         return onPath.Concat(usualFolders.SelectMany(ExpandNewestFirst));
     }
 
-    // A link such as /usr/local/bin/initdb stands alone; its neighbours are where it points.
+    // Resolve a link such as /usr/local/bin/initdb, because the other binaries are next to its target.
     private static string FolderBehindLink(string program) =>
         Path.GetDirectoryName(File.ResolveLinkTarget(program, returnFinalTarget: true)?.FullName ?? program)!;
 
-    /// <summary>Expands the one * of a pattern by the folders that exist, highest number first.</summary>
+    /// <summary>
+    /// Expands the single <c>*</c> in a pattern to the existing folders, highest version number first.
+    /// </summary>
     private static IEnumerable<string> ExpandNewestFirst(string pattern)
     {
         int star = pattern.IndexOf('*', StringComparison.Ordinal);
@@ -103,11 +109,14 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
         }
         catch (System.ComponentModel.Win32Exception)
         {
-            return null; // Not a program that this machine can run: as good as not there.
+            return null; // Treat a binary that this machine cannot run as missing.
         }
     }
 
-    /// <summary>"postgres (PostgreSQL) 15.18 (Debian …)" is 15.18, "postgres (PostgreSQL) 18beta1" is 18.0.</summary>
+    /// <summary>
+    /// Parses the output of <c>postgres --version</c>. For example, "postgres (PostgreSQL) 15.18 (Debian …)" is 15.18,
+    /// and "postgres (PostgreSQL) 18beta1" is 18.0.
+    /// </summary>
     internal static Version? ParseVersion(string output) =>
         VersionNumber().Match(output) is { Success: true } match
             ? new Version(
@@ -119,22 +128,22 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
     {
         string wanted = dataMajor is null
             ? $"PostgreSQL (version {PostgresPrograms.MajorMin} or later)"
-            : $"PostgreSQL {dataMajor}, which made the data folder's cluster,";
+            : $"PostgreSQL {dataMajor}, which created the database in the data folder,";
         string where = binFolder is not null
-            ? $"in {Path.GetFullPath(binFolder)}, which {OptionName} names"
-            : "on PATH or in the usual folders";
+            ? $"in {Path.GetFullPath(binFolder)} (set by {OptionName})"
+            : "on PATH or in the standard installation folders";
         string others = found.Count == 0
             ? ""
             : $" Found: {string.Join(", ", found.Select(p => $"{p.Version} in {p.Folder}"))}.";
         string change = dataMajor is null
             ? ""
-            : "\n  - change to another version: docs/upgrading.md says how, under \"Another version of PostgreSQL\"";
+            : "\n  - switch to another version: see \"Another version of PostgreSQL\" in docs/upgrading.md";
         return $"""
             {wanted} was not found {where}.{others}
-            Do one of these:
+            Do one of the following:
               - install it: {HowToInstall(dataMajor)}
-              - set {OptionName} to the folder that holds initdb, pg_ctl and postgres
-              - set ConnectionStrings__Coordinator to use a server that runs already, for instance
+              - set {OptionName} to the folder that contains initdb, pg_ctl and postgres
+              - set ConnectionStrings__Coordinator to use an existing PostgreSQL server, for example
                 "Host=localhost;Username=coordinator;Password=…;Database=coordinator"{change}
             """;
     }

@@ -3,8 +3,9 @@ using System.Diagnostics;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The operating-system user that PostgreSQL's programs run as: the silo's own or, since they refuse to run as root,
-/// another one when the silo is root. setpriv execs: a program started through it keeps the process id.
+/// The operating system user that the PostgreSQL binaries run as. It is the silo's own user, or a different user if the
+/// silo runs as root, which PostgreSQL does not allow. The switch uses <c>setpriv</c>, which calls exec and therefore
+/// preserves the process ID.
 /// </summary>
 internal sealed class ServerAccount
 {
@@ -18,7 +19,7 @@ internal sealed class ServerAccount
         _groupId = groupId;
     }
 
-    /// <summary>Null: the silo's own user.</summary>
+    /// <summary>The user name, or <see langword="null"/> for the silo's own user.</summary>
     public string? Name => _name;
 
     public static async Task<ServerAccount> ChooseAsync(string runAs, CancellationToken cancellationToken)
@@ -31,7 +32,7 @@ internal sealed class ServerAccount
         if (!OperatingSystem.IsLinux())
         {
             throw new StartupException(
-                ExitCode.NoPostgres, "PostgreSQL refuses to run as root: start the silo as an ordinary user.");
+                ExitCode.NoPostgres, "PostgreSQL cannot run as root. Start the server as an unprivileged user.");
         }
 
         ProgramResult group = await ChildProgram.RunAsync(new ProcessStartInfo("id", ["-g", runAs]), cancellationToken);
@@ -39,8 +40,7 @@ internal sealed class ServerAccount
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The silo runs as root, which PostgreSQL refuses, and the user {runAs} to run it as does not exist. "
-                + $"Create it, set {OptionName} to another user, or start the silo as an ordinary user.");
+                $"PostgreSQL cannot run as root, and the user {runAs} that it should run as does not exist. Create that user, set {OptionName} to another user, or start the server as an unprivileged user.");
         }
 
         ServerAccount user = new(runAs, group.Output);
@@ -48,7 +48,10 @@ internal sealed class ServerAccount
         return user;
     }
 
-    /// <summary>A command as this user. PostgreSQL's own environment variables are kept from it, and messages are English.</summary>
+    /// <summary>
+    /// Creates a command that runs as this user, without the <c>PG*</c> environment variables and with English
+    /// messages.
+    /// </summary>
     public ProcessStartInfo Command(string program, IEnumerable<string> arguments, string workingFolder)
     {
         ProcessStartInfo start = _name is null
@@ -65,13 +68,13 @@ internal sealed class ServerAccount
         start.Environment["LC_ALL"] = "C";
         if (OperatingSystem.IsWindows())
         {
-            start.CreateNewProcessGroup = true; // Ctrl-C is for the silo; it stops its PostgreSQL in order.
+            start.CreateNewProcessGroup = true; // Only the silo receives Ctrl-C. It then shuts down PostgreSQL cleanly.
         }
 
         return start;
     }
 
-    /// <summary>A folder that only this user (and root) can enter.</summary>
+    /// <summary>Creates a folder that only this user and root can enter.</summary>
     public async Task MakeFolderAsync(string folder, CancellationToken cancellationToken)
     {
         if (OperatingSystem.IsWindows())
@@ -88,12 +91,12 @@ internal sealed class ServerAccount
                 new ProcessStartInfo("chown", ["--no-dereference", $"{_name}:{_groupId}", folder]), cancellationToken);
             if (result.ExitCode != 0)
             {
-                throw new StartupException(ExitCode.NoPostgres, $"{folder} cannot be given to {_name}: {result.Output}");
+                throw new StartupException(ExitCode.NoPostgres, $"Failed to change the owner of {folder} to {_name}: {result.Output}");
             }
         }
     }
 
-    /// <summary>Whether this user can enter the folder and write in it, whatever stands above it.</summary>
+    /// <summary>Returns whether this user can reach the folder through its parents and write to it.</summary>
     public async Task<bool> CanUseAsync(string folder, CancellationToken cancellationToken)
     {
         if (OperatingSystem.IsWindows())
@@ -105,7 +108,7 @@ internal sealed class ServerAccount
         return (await ChildProgram.RunAsync(start, cancellationToken)).ExitCode == 0;
     }
 
-    /// <summary>Whether this is a folder of this user's, and no link to one. Only for Unix.</summary>
+    /// <summary>Returns whether the path is a folder that this user owns and is not a link. Unix only.</summary>
     public async Task<bool> OwnsAsync(string folder, CancellationToken cancellationToken)
     {
         ProcessStartInfo start = Command("test", ["-d", folder, "-a", "-O", folder, "-a", "!", "-L", folder], "/");
@@ -132,7 +135,6 @@ internal sealed class ServerAccount
 
         throw new StartupException(
             ExitCode.NoPostgres,
-            $"The silo runs as root, which PostgreSQL refuses, and cannot run it as {_name}: {problem}. "
-            + "Start the silo as an ordinary user, or install what is missing.");
+            $"PostgreSQL cannot run as root, and switching to user {_name} failed: {problem}. Start the server as an unprivileged user, or install the missing program.");
     }
 }

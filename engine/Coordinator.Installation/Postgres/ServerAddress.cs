@@ -5,8 +5,9 @@ using Npgsql;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Where the private server listens: a socket in a folder that only its user (and root) can enter, or, on Windows, a
-/// loopback port. Both ask for the password (scram-sha-256). <see cref="ServerAddressFile"/> keeps it the same.
+/// The address of the private PostgreSQL. It is a socket in a folder that only the PostgreSQL user and root can enter
+/// or, on Windows, a loopback port. Both require the password (scram-sha-256). <see cref="ServerAddressFile"/> keeps
+/// the address stable.
 /// </summary>
 /// <param name="Host">The socket's folder, or 127.0.0.1.</param>
 internal sealed record ServerAddress(string Host, int Port)
@@ -14,26 +15,38 @@ internal sealed record ServerAddress(string Host, int Port)
     public const string Role = "coordinator";
     public const string Database = "coordinator";
     public const string SocketFolderPrefix = "coordinator-";
-    private const int SocketPort = 5432; // Only a part of the socket's file name.
+    private const int SocketPort = 5432; // Used only in the socket's file name.
 
-    // "/.s.PGSQL.5432.lock" follows; a path over 107 bytes is fatal (103 on macOS).
+    // "/.s.PGSQL.5432.lock" is appended, and the full path must not exceed 107 bytes (103 on macOS).
     private const int SocketFolderBytesMax = 80;
 
     public bool IsSocket => Host.StartsWith('/');
 
-    /// <summary>Whether a silo chose it: an operator who starts the server by hand may have another.</summary>
+    /// <summary>
+    /// Whether a silo chose this address. A server that an operator started manually can have a different one.
+    /// </summary>
     public bool IsMadeHere =>
         !IsSocket || Path.GetFileName(Host).StartsWith(SocketFolderPrefix, StringComparison.Ordinal);
 
-    /// <summary>False only where the socket was taken away, from a server that may run on.</summary>
+    /// <summary>
+    /// Whether the socket file still exists. The server can keep running after the file was deleted. Always
+    /// <see langword="true"/> for a TCP address.
+    /// </summary>
     public bool IsReachable => !IsSocket || File.Exists(SocketPath);
 
-    /// <summary>Whether the socket is there for a process of Linux, and not for this one: each has a /tmp of its own.</summary>
+    /// <summary>
+    /// Returns whether the socket is visible to the given Linux process but not to this one, because they have separate
+    /// <c>/tmp</c> folders.
+    /// </summary>
     public bool IsHiddenBy(int process) => !IsReachable && File.Exists($"/proc/{process}/root{SocketPath}");
 
     private string SocketPath => Path.Combine(Host, $".s.PGSQL.{Port}");
 
-    /// <param name="dataFolder">The socket is there when nothing else can be written, as in a container whose root is read-only.</param>
+    /// <summary>Chooses a new address.</summary>
+    /// <param name="dataFolder">
+    /// The fallback location for the socket if no other folder is writable, as in a container with a read-only root
+    /// file system.
+    /// </param>
     public static async Task<ServerAddress> ChooseAsync(string dataFolder, ServerAccount user, CancellationToken cancellationToken)
     {
         if (OperatingSystem.IsWindows())
@@ -61,7 +74,7 @@ internal sealed record ServerAddress(string Host, int Port)
 
         throw new StartupException(
             ExitCode.NoPostgres,
-            "No folder for PostgreSQL's socket: neither the temporary folder (TMPDIR) nor /tmp, /var/tmp, /run and the data folder can be used.");
+            "No folder is available for the PostgreSQL socket. The temporary folder (TMPDIR), /tmp, /var/tmp, /run and the data folder are all unusable.");
     }
 
     public static ServerAddress Of(PostmasterFile file) =>
@@ -79,8 +92,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }.ConnectionString;
 
     /// <summary>
-    /// Whether a server can be started here: the socket's folder is made again where it is gone, and one that somebody
-    /// else has made in its place is not trusted.
+    /// Prepares the address and returns whether a server can be started on it. A missing socket folder is recreated. A
+    /// folder that another user has created in its place is not trusted.
     /// </summary>
     public async Task<bool> PrepareAsync(ServerAccount user, CancellationToken cancellationToken)
     {
@@ -92,7 +105,8 @@ internal sealed record ServerAddress(string Host, int Port)
         string parent = Path.GetDirectoryName(Host)!;
         if (!Directory.Exists(Host) && Directory.Exists(parent))
         {
-            // Made under a name that nobody knows: under its own it could be somebody else's in the same moment.
+            // Create the folder under a random name and then rename it, because another user could create the known
+            // name at the same time.
             string fresh = NewFolderName(parent);
             if (!await TryMakeFolderAsync(fresh, user, cancellationToken))
             {
@@ -105,7 +119,7 @@ internal sealed record ServerAddress(string Host, int Port)
             }
             catch (IOException)
             {
-                Directory.Delete(fresh); // Somebody has: whose it is comes next.
+                Directory.Delete(fresh); // Another process created the folder first. Its owner is checked below.
             }
         }
 
@@ -113,8 +127,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Whether some server listens here: where the cluster's own is dead, it is another's, such as that of the folder which this
-    /// one was copied from.
+    /// Returns whether any server is listening on this socket. If this cluster's server is not running, the listener
+    /// belongs to another cluster, such as the one that this folder was copied from.
     /// </summary>
     public async Task<bool> IsAnsweredAsync(CancellationToken cancellationToken)
     {
@@ -136,8 +150,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Deletes what a killed server left in the socket's folder. Its lock file names a process id, and a new server refuses
-    /// to start while anybody has that, be it a thread of the silo. Only when no server runs.
+    /// Deletes the socket and lock file that a killed server left behind. A new server does not start while the process
+    /// ID in the lock file is in use, even by a thread of the silo. Call this method only when no server is running.
     /// </summary>
     public void RemoveLeftOvers()
     {
@@ -148,15 +162,18 @@ internal sealed record ServerAddress(string Host, int Port)
         }
     }
 
-    /// <summary>What to say when <see cref="PrepareAsync"/> is refused, and silos use the address.</summary>
+    /// <summary>
+    /// Creates the exception for when <see cref="PrepareAsync"/> fails while other silos depend on this address.
+    /// </summary>
     public StartupException Taken() => new(
         ExitCode.NoPostgres,
-        $"The silos that use the private PostgreSQL reach it at {this}, which somebody else has taken, or which cannot be "
-        + "made again. Free it, or stop all of these silos and start them again.");
+        $"The servers that share the private PostgreSQL connect to it at {this}, but that address is in use by another process or cannot be recreated. Free the address, or stop all of these servers and start them again.");
 
     public override string ToString() => IsSocket ? Host : $"{Host}:{Port}";
 
-    /// <summary>Makes this socket a link to the one of the server that listens at <paramref name="other"/>.</summary>
+    /// <summary>
+    /// Replaces this socket with a link to the socket of the server that listens at <paramref name="other"/>.
+    /// </summary>
     public async Task<bool> TryLinkToAsync(ServerAddress other, ServerAccount user, CancellationToken cancellationToken)
     {
         if (!IsSocket || !other.IsSocket || !await PrepareAsync(user, cancellationToken))
@@ -170,8 +187,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Removes the socket's folder once no server uses it. As the server's user: what somebody else has put in its place
-    /// stays.
+    /// Deletes the socket's folder after the server has stopped. The command runs as the PostgreSQL user, so it cannot
+    /// delete anything that another user has put there.
     /// </summary>
     public async Task ReleaseAsync(ServerAccount user)
     {
@@ -190,11 +207,11 @@ internal sealed record ServerAddress(string Host, int Port)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return false; // Read-only, or not this user's.
+            return false; // The parent folder is read-only or not writable by this user.
         }
     }
 
-    // Nobody could have taken it before.
+    // The name is random, so no other user can have created it in advance.
     private static string NewFolderName(string parent) =>
         Path.Combine(parent, SocketFolderPrefix + Path.GetRandomFileName());
 

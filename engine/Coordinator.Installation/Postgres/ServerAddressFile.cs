@@ -5,22 +5,25 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Keeps the address of the private server in its data folder. Invariant: it stays the same while any silo uses the
-/// server, however often that is started, and by whom.
+/// Stores the address of the private PostgreSQL in its data folder. The address stays the same across restarts for as
+/// long as any silo uses the server.
 /// </summary>
 /// <remarks>
-/// A line each: host, port, the data folder, and where the server was started (<see cref="LinuxProcess.Space"/>). Earlier programs
-/// know fewer lines, and read the same of them.
+/// The file has one line each for the host, the port, the data folder, and the environment in which the server was
+/// started (<see cref="LinuxProcess.Space"/>). Earlier versions read only the leading lines that they know.
 /// </remarks>
 internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
 {
     private const string FileName = "postgres.address";
     private readonly string _path = Path.Combine(dataFolder, FileName);
 
-    /// <param name="clusterFolder">Where no address is noted yet, the one in this cluster's postmaster.pid counts.</param>
-    /// <param name="mayChange">Nobody uses the server: another address does no harm.</param>
+    /// <summary>Returns the recorded address, or chooses and records a new one.</summary>
+    /// <param name="clusterFolder">
+    /// The PostgreSQL cluster folder. If no address is recorded, the one in its <c>postmaster.pid</c> is used.
+    /// </param>
+    /// <param name="mayChange">Whether the address can safely change because no other silo uses the server.</param>
     /// <exception cref="StartupException">
-    /// The address cannot be used any more, and must not change; or the server runs where it is not seen from here.
+    /// The address is unusable but must not change, or the server runs where this process cannot reach it.
     /// </exception>
     public async Task<ServerAddress> ChooseAsync(
         string clusterFolder, bool mayChange, CancellationToken cancellationToken)
@@ -38,9 +41,7 @@ internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The silos that use the private PostgreSQL of {dataFolder} run in another container, in a service with a /tmp of its own, or "
-                + "on another machine. It can't be reached from here, and a second server would destroy their data. Start this silo where they "
-                + "run, or give it a data folder of its own.");
+                $"The private PostgreSQL of {dataFolder} is in use by servers in another container, in a service with a private /tmp, or on another machine. It is unreachable from here, and a second PostgreSQL instance would corrupt the data. Start this server in the same environment as the others, or give it its own data folder.");
         }
 
         bool isServed = running is not null && kept == last;
@@ -64,7 +65,10 @@ internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
         return kept;
     }
 
-    /// <summary>Null: none is noted, the note was lost in a power cut, or it is that of the folder which this one was copied from.</summary>
+    /// <summary>
+    /// Parses the recorded address. Returns <see langword="null"/> if there is none, the file was emptied by a power
+    /// failure, or the address belongs to the folder that this one was copied from.
+    /// </summary>
     private ServerAddress? Read(string[] lines, bool mayChange) =>
         lines.Length >= 2 && int.TryParse(lines[1], CultureInfo.InvariantCulture, out int port)
             && (!mayChange || lines.Length < 3 || lines[2] == dataFolder)

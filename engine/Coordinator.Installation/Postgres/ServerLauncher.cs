@@ -3,9 +3,9 @@ using System.Diagnostics;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Starts and stops the server of one cluster, by pg_ctl: it gives the server a session of its own, which Ctrl-C in a
-/// terminal does not reach, and drops an administrator's rights on Windows. What runs already is adopted. Of the silos that
-/// share the server one at a time launches it, and all by one address.
+/// Starts, adopts and stops the server of one PostgreSQL cluster. It uses <c>pg_ctl</c>, which starts the server in its
+/// own session, out of reach of Ctrl-C, and drops administrator rights on Windows. Silos that share the server launch
+/// it one at a time and use the same address.
 /// </summary>
 internal sealed class ServerLauncher(
     PostgresFolder home, PostgresPrograms programs, ServerAccount user, PostgresOptions options, ILogger logger)
@@ -13,7 +13,10 @@ internal sealed class ServerLauncher(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan BlankPidFilePatience = TimeSpan.FromSeconds(1);
 
-    /// <summary>Those of a container that is being stopped end in a moment.</summary>
+    /// <summary>
+    /// How long to wait for PostgreSQL processes in another container to exit. They exit quickly if that container is
+    /// being stopped.
+    /// </summary>
     private static readonly TimeSpan OtherContainerPatience = TimeSpan.FromSeconds(5);
     private static readonly (string Mode, TimeSpan Patience)[] StopModes =
         [("fast", TimeSpan.FromSeconds(3)), ("immediate", TimeSpan.FromSeconds(1))];
@@ -22,8 +25,8 @@ internal sealed class ServerLauncher(
     private volatile bool _isStarting;
 
     /// <summary>
-    /// A postmaster that is ready and reached at <paramref name="address"/>. If this is cancelled or fails, one may still
-    /// run: <see cref="StopAsync"/>.
+    /// Returns a postmaster that is ready and reachable at <paramref name="address"/>. After a cancellation or failure,
+    /// a server may still be running, so call <see cref="StopAsync"/>.
     /// </summary>
     public async Task<Postmaster> LaunchAsync(ServerAddress address, CancellationToken cancellationToken)
     {
@@ -60,12 +63,14 @@ internal sealed class ServerLauncher(
             await StopAsync();
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The private PostgreSQL did not get ready within {options.StartTimeout.TotalSeconds:0} s "
-                + $"(Coordinator:Postgres:StartTimeout). {problem} Its log is in {home.LogFolder}.");
+                $"The private PostgreSQL did not become ready within {options.StartTimeout.TotalSeconds:0} s (Coordinator:Postgres:StartTimeout). {problem} Its log is in {home.LogFolder}.");
         }
     }
 
-    /// <summary>Stops what runs, harder from step to step. Null if nothing ran; otherwise the mode that did it.</summary>
+    /// <summary>
+    /// Stops the server with escalating shutdown modes. Returns the mode that succeeded, or <see langword="null"/> if
+    /// no server was running.
+    /// </summary>
     public async Task<string?> StopAsync()
     {
         using Postmaster? postmaster = await FindStartedAsync();
@@ -92,7 +97,7 @@ internal sealed class ServerLauncher(
         return "killed";
     }
 
-    /// <summary>The last resort: no order, and next to no waiting.</summary>
+    /// <summary>Kills the server as a last resort, without a clean shutdown and with minimal waiting.</summary>
     public async Task KillAsync()
     {
         using Postmaster? postmaster = await FindStartedAsync();
@@ -120,22 +125,26 @@ internal sealed class ServerLauncher(
         return false;
     }
 
-    // An older version of this program chooses another address at each start.
+    // Older versions of Coordinator choose a new address on each start, so link to the actual address if it differs.
     private async Task<bool> IsReachedAsync(
         ServerAddress actual, ServerAddress wanted, CancellationToken cancellationToken) =>
         actual.IsReachable && (actual == wanted || await wanted.TryLinkToAsync(actual, user, cancellationToken));
 
-    /// <summary>Null if the server is up; a problem if it may help to try again.</summary>
+    /// <summary>
+    /// Starts the server. Returns <see langword="null"/> on success, or a description of a failure that may be
+    /// transient.
+    /// </summary>
     private async Task<string?> StartAsync(ServerAddress address, CancellationToken cancellationToken)
     {
         if (!home.HasCluster)
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The cluster in {home.Cluster} is gone. Put it back, and the silo goes on with it. If it is lost, start the silo again: it says how to go on.");
+                $"The PostgreSQL cluster in {home.Cluster} is missing. Put it back to let the server continue. If it is lost, restart the server for instructions on how to proceed.");
         }
 
-        // First of all: a server whose pid file is changed ends, and silos in its container may use it.
+        // Check this first, because changing the pid file terminates a server that silos in another container may be
+        // using.
         await WaitForOtherContainerAsync(cancellationToken);
         if (PostmasterFile.IsBlank(home.Cluster))
         {
@@ -149,7 +158,8 @@ internal sealed class ServerLauncher(
 
         if (await address.IsAnsweredAsync(cancellationToken))
         {
-            return address.Taken().Message; // Or by a process of the dead server that is about to end.
+            // The listener may be a process of the dead server that is about to exit, so retry.
+            return address.Taken().Message;
         }
 
         if (!await address.PrepareAsync(user, cancellationToken))
@@ -163,7 +173,7 @@ internal sealed class ServerLauncher(
         _isStarting = true;
         try
         {
-            // Not cancelled half-way: the server that pg_ctl has begun to start could not be found again yet.
+            // Do not cancel pg_ctl, because a server that it has just started cannot be found yet.
             Task<ProgramResult> start = StartServerAsync(
                 [
                     "start", "-D", PostgresFolder.ClusterName, "-w", "-t", $"{options.StartTimeout.TotalSeconds:0}", "-s",
@@ -174,7 +184,7 @@ internal sealed class ServerLauncher(
                 if (cancellationToken.IsCancellationRequested)
                 {
                     using Postmaster? early = Postmaster.Find(home.Cluster);
-                    early?.Kill(); // It has served nobody yet.
+                    early?.Kill(); // Killing is safe, because the server has not served any client yet.
                 }
             }
 
@@ -196,9 +206,7 @@ internal sealed class ServerLauncher(
             {
                 throw new StartupException(
                     ExitCode.DataFolderInUse,
-                    $"A PostgreSQL server still works on the files in {home.Cluster}, and can't be reached from here: it was started in another "
-                    + "container, whose silo has ended without stopping it. A second server would destroy the data. Stop that container, or start "
-                    + "the silo there and stop it in order.");
+                    $"A PostgreSQL server is still using the files in {home.Cluster} but is unreachable from here. It was started in another container, whose Coordinator server exited without stopping it. A second instance would corrupt the data. Stop that container, or start Coordinator there and shut it down cleanly.");
             }
 
             await Task.Delay(PollInterval, cancellationToken);
@@ -206,8 +214,8 @@ internal sealed class ServerLauncher(
     }
 
     /// <summary>
-    /// Whoever writes the file does so within the patience; if a server should live that has not, PostgreSQL refuses the
-    /// next one because of the shared memory that the first one has.
+    /// Deletes the pid file if it stays blank for the whole timeout, within which a starting server would have filled
+    /// it. If such a server is still alive, its shared memory prevents a second server from starting.
     /// </summary>
     private async Task<string> RemoveBlankPidFileAsync(CancellationToken cancellationToken)
     {
@@ -256,7 +264,8 @@ internal sealed class ServerLauncher(
         string log = File.Exists(home.StartLog) ? File.ReadAllText(home.StartLog) : "";
         using Postmaster? other = Postmaster.Find(home.Cluster);
 
-        // Backends of a killed postmaster end by themselves in a moment; another start may have been quicker than ours.
+        // Retry in these cases. The backends of a killed postmaster exit shortly, and another silo may have started the
+        // server first.
         if (other is not null || log.Contains("shared memory", StringComparison.Ordinal))
         {
             return log.Trim();
@@ -264,7 +273,7 @@ internal sealed class ServerLauncher(
 
         throw new StartupException(
             ExitCode.NoPostgres,
-            $"The private PostgreSQL {programs.Version} in {home.Folder} does not start.\n{result.Output}\n{log}".Trim()
+            $"The private PostgreSQL {programs.Version} in {home.Folder} failed to start.\n{result.Output}\n{log}".Trim()
             + $"\nIts log is in {home.LogFolder}.");
     }
 
@@ -299,8 +308,9 @@ internal sealed class ServerLauncher(
     }
 
     /// <summary>
-    /// A signal to the silo's process group, as a terminal or a supervisor sends it, must not end pg_ctl: the server that
-    /// it has just forked would be left behind, and could not be found before it has written its pid file.
+    /// Runs <c>pg_ctl start</c> in its own session. A signal from a terminal or supervisor to the silo's process group
+    /// must not kill <c>pg_ctl</c>. The forked server would be orphaned, and cannot be found until it has written its
+    /// pid file.
     /// </summary>
     private Task<ProgramResult> StartServerAsync(string[] arguments)
     {
@@ -309,7 +319,7 @@ internal sealed class ServerLauncher(
         {
             _processes.HoldBy(start);
             start.ArgumentList.Insert(0, start.FileName);
-            start.FileName = "setsid"; // Of util-linux, as setpriv; it execs.
+            start.FileName = "setsid"; // Part of util-linux, like setpriv. It calls exec.
         }
 
         return ChildProgram.RunAsync(start, CancellationToken.None, leavesServer: true);

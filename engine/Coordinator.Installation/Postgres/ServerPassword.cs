@@ -4,8 +4,8 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The random password of the private server's only role, in a file that the silo's user alone can read. Written before
-/// the cluster that knows it, so that a cluster never exists without.
+/// The random password of the private PostgreSQL's only role, stored in a file that only the silo's user can read. The
+/// file is written before the cluster is created, so a cluster never exists without it.
 /// </summary>
 internal static class ServerPassword
 {
@@ -23,7 +23,7 @@ internal static class ServerPassword
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The data folder holds a PostgreSQL cluster, but the file with its password, {path}, is gone. Put it back from a backup.");
+                $"The data folder contains a PostgreSQL cluster, but its password file {path} is missing. Restore the file from a backup.");
         }
 
         string password = RandomNumberGenerator.GetHexString(40, lowercase: true);

@@ -5,18 +5,28 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// A lock on a file that all processes of a server hold: they inherit it from the program that starts them, and the kernel
-/// lets go when the last of them has ended. Invariant: while one of them may write the cluster's files where it can't be seen, no other
-/// server is started. PostgreSQL's own check goes by process ids and by shared memory, which a container has of its own.
+/// A file lock that all processes of a PostgreSQL server inherit from their launcher. The kernel releases it when the
+/// last of them exits.
 /// </summary>
+/// <remarks>
+/// Invariant: no second server starts while a process in another container may still write the cluster's files.
+/// PostgreSQL's own check cannot ensure this, because it relies on process IDs and shared memory, which are private to
+/// each container.
+/// </remarks>
 internal sealed class ServerProcessesLock(string folder)
 {
     private readonly string _path = Path.Combine(folder, "postgres.server");
 
-    /// <summary>Beside it, since a locked file can't be read: where the processes are (<see cref="LinuxProcess.Space"/>).</summary>
+    /// <summary>
+    /// The file that records where the processes run (<see cref="LinuxProcess.Space"/>). It is separate because a
+    /// locked file cannot be read.
+    /// </summary>
     private readonly string _spacePath = Path.Combine(folder, "postgres.server.space");
 
-    /// <summary>Whether there are any in another container. What is left of a server here PostgreSQL finds itself.</summary>
+    /// <summary>
+    /// Whether server processes are running in another container. PostgreSQL itself detects leftover processes in this
+    /// container.
+    /// </summary>
     public bool AreElsewhere => OperatingSystem.IsLinux() && IsHeld && DurableFile.Read(_spacePath) != LinuxProcess.Space;
 
     private bool IsHeld
@@ -28,14 +38,14 @@ internal sealed class ServerProcessesLock(string folder)
         }
     }
 
-    /// <summary>Lets the program, and all that it leaves running, hold the lock. Only for Linux.</summary>
+    /// <summary>Wraps the command so that it and all of its child processes hold the lock. Linux only.</summary>
     public void HoldBy(ProcessStartInfo start)
     {
         DurableFile.Write(_spacePath, LinuxProcess.Space);
         string program = start.FileName;
-        start.FileName = "flock"; // Of util-linux, as setsid and setpriv.
+        start.FileName = "flock"; // Part of util-linux, like setsid and setpriv.
 
-        // Shared: one of the server before may hang, and harms nobody here.
+        // Use a shared lock, because a harmless process of the previous server may still be holding it.
         foreach (string argument in (string[])[program, _path, "-n", "-s"])
         {
             start.ArgumentList.Insert(0, argument);

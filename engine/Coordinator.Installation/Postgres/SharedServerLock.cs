@@ -2,10 +2,13 @@
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// One silo's use of a PostgreSQL server that several silos of this machine share, held as a lock on a file: the use of
-/// a silo that dies ends with it. Invariant: whoever ends the last use learns that, and no other begins before this
-/// object is disposed of, so there is time to stop the server.
+/// Represents one silo's use of a PostgreSQL server that several local silos share. It is held as a file lock, so the
+/// use ends if the silo dies.
 /// </summary>
+/// <remarks>
+/// Invariant: the silo that ends the last use is informed of that, and no new use begins until it disposes this object,
+/// so it has time to stop the server.
+/// </remarks>
 internal sealed class SharedServerLock : IDisposable
 {
     private const string FileName = "postgres.users";
@@ -21,11 +24,14 @@ internal sealed class SharedServerLock : IDisposable
         IsOnly = isOnly;
     }
 
-    /// <summary>Nobody else uses the server, nor will before <see cref="ShareAsync"/>.</summary>
+    /// <summary>
+    /// Whether this is the only use of the server. If so, no other use can begin before <see cref="ShareAsync"/> is
+    /// called.
+    /// </summary>
     public bool IsOnly { get; private set; }
 
-    /// <summary>Waits while the last user before this one stops the server.</summary>
-    /// <param name="folder">The parent of PostgreSQL's folder.</param>
+    /// <summary>Begins a use, waiting if the previous last user is still stopping the server.</summary>
+    /// <param name="folder">The parent of the PostgreSQL folder.</param>
     public static Task<SharedServerLock> BeginAsync(string folder, CancellationToken cancellationToken)
     {
         string path = Path.Combine(folder, FileName);
@@ -36,29 +42,36 @@ internal sealed class SharedServerLock : IDisposable
             cancellationToken);
     }
 
-    /// <summary>Keeps all others from using the server until it is disposed of; null: somebody uses it.</summary>
+    /// <summary>
+    /// Prevents any use of the server until the result is disposed. Returns <see langword="null"/> if the server is in
+    /// use.
+    /// </summary>
     public static IDisposable? TryKeepUnused(string folder) => FileLock.TryTake(Path.Combine(folder, FileName));
 
-    /// <summary>Lets others begin to use the server too.</summary>
+    /// <summary>Allows other silos to begin using the server.</summary>
     public async Task ShareAsync()
     {
         if (IsOnly)
         {
             Dispose();
 
-            // Not cancelled: a server without a user would be left behind.
+            // Do not cancel this wait, because that would leave a server running without a user.
             _lock = await FileLock.ShareAsync(_path, CancellationToken.None);
         }
     }
 
-    /// <summary>Whether this was the last use: then the server is the caller's to stop.</summary>
+    /// <summary>
+    /// Ends this use. Returns <see langword="true"/> if it was the last one, in which case the caller must stop the
+    /// server.
+    /// </summary>
     public bool End()
     {
         lock (_gate)
         {
             if (!IsOnly && _lock is not null)
             {
-                // Of several who leave at one moment, the last to let go finds nobody left but the one who stops the server.
+                // If several silos exit at once, the last to release its lock either gets the exclusive lock or finds
+                // it held by the silo that stops the server.
                 _lock.Dispose();
                 _lock = FileLock.TryTake(_path);
                 IsOnly = _lock is not null;

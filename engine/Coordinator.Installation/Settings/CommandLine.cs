@@ -3,40 +3,40 @@ using Coordinator.Installation.Operator;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// The command line: short names for the common options, --Coordinator:NAME for all. An unknown argument is refused,
-/// never ignored.
+/// Defines and validates the command line. Common options have short names, and every option is available as
+/// <c>--Coordinator:NAME</c>. An unknown argument is an error.
 /// </summary>
 internal static class CommandLine
 {
     public const string Usage = $"""
-        Coordinator silo: locks, leases, elections and configuration.
+        Coordinator server: locks, leases, elections and configuration.
 
-          --config FILE             options in a JSON file, over those of appsettings.json
-          --listen ADDRESS          where to serve            (default {ListenAddress.Default})
-          --certificate FILE        serve over TLS with this certificate, PEM or PFX
-          --data FOLDER             what is kept, kept here   (default {StorageOptionsReader.DefaultDataFolder}, of the current directory)
-          --join FOLDER             run another silo on this machine, beside the one whose data folder this is
-          --postgres FOLDER         the folder of initdb, pg_ctl and postgres (default: search PATH and the usual folders)
-          --require-authentication true   serve only callers that show an access token
-          --allow-insecure true     serve other machines, though anybody there may do everything
-          --restore FILE|FOLDER     make a new cluster of a snapshot file, or of a folder with one of each group, in
-                                    empty databases; in a cluster the same on all silos
-          --floor N                 with --restore: index and revision begin at N at the lowest
-          --hold-back TIME          with --restore: nothing is granted for so long (default {DefaultHoldBack})
-          --Coordinator:NAME VALUE  any option of the section Coordinator in appsettings.json
+          --config FILE             JSON file with options that override appsettings.json
+          --listen ADDRESS          address to listen on (default: {ListenAddress.Default})
+          --certificate FILE        enable TLS with this certificate (PEM or PFX)
+          --data FOLDER             data folder (default: {StorageOptionsReader.DefaultDataFolder}, relative to the current directory)
+          --join FOLDER             run an additional server on this machine, joining the one with this data folder
+          --postgres FOLDER         folder of initdb, pg_ctl and postgres (default: search PATH and standard folders)
+          --require-authentication true   require an access token from all callers
+          --allow-insecure true     accept remote callers without authentication, giving them full access
+          --restore FILE|FOLDER     create a new cluster in empty databases from a snapshot file, or from a folder
+                                    with one file per group; use the same value on all servers
+          --floor N                 with --restore: minimum initial log index and revision
+          --hold-back TIME          with --restore: grace period without grants (default: {DefaultHoldBack})
+          --Coordinator:NAME VALUE  set any option of the Coordinator section in appsettings.json
           --ConnectionStrings:Coordinator "Host=…"   use this PostgreSQL server instead of a private one
 
-          --version                 print the program's version
-          --help                    print this
+          --version                 print the version
+          --help                    print this help
 
-        The environment works too, with two underscores: Coordinator__Listen, ConnectionStrings__Coordinator.
+        Environment variables use two underscores: Coordinator__Listen, ConnectionStrings__Coordinator.
 
-        For the operator:
+        Operator commands:
 
         {OperatorCommands.Commands}
         """;
 
-    private const string DefaultHoldBack = "1 day and 1 minute, the longest that anybody may hold";
+    private const string DefaultHoldBack = "1 day and 1 minute, the maximum hold time";
     private const string ConfigFile = "--config";
 
     public static readonly Dictionary<string, string> ShortNames = new(StringComparer.OrdinalIgnoreCase)
@@ -62,10 +62,13 @@ internal static class CommandLine
 
     public static bool AsksForHelp(IEnumerable<string> args) => args.Any(arg => arg is "--help" or "-h" or "-?");
 
-    /// <summary>The file that --config names, the last one counts; null: none.</summary>
+    /// <summary>
+    /// Returns the file of the last <c>--config</c> option, or <see langword="null"/> if there is none.
+    /// </summary>
     public static string? FindConfigFile(string[] args) => new ConfigurationBuilder().AddCommandLine(args, ShortNames).Build()[ShortNames[ConfigFile]];
 
-    /// <exception cref="StartupException">A word is not understood.</exception>
+    /// <summary>Validates the arguments.</summary>
+    /// <exception cref="StartupException">An argument is unknown, repeated or missing its value.</exception>
     public static void Check(IReadOnlyList<string> args)
     {
         int restores = 0;
@@ -75,7 +78,7 @@ internal static class CommandLine
             if (name.Equals(Restore, StringComparison.OrdinalIgnoreCase) && ++restores > 1)
             {
                 throw new StartupException(
-                    ExitCode.BadOptions, $"{Restore} is given twice: put the files of all groups into one folder, and name that.");
+                    ExitCode.BadOptions, $"{Restore} was specified more than once. Put the files of all groups into one folder, and specify that folder.");
             }
 
             if (!ShortNames.ContainsKey(name)
@@ -83,14 +86,14 @@ internal static class CommandLine
             {
                 string word = RedactedArguments.One(args, i);
                 string which = word == RedactedArguments.Hidden
-                    ? $"Word {i + 1} is not understood (a value with spaces, ; or & goes in quotes)"
-                    : $"\"{word}\" is not understood";
+                    ? $"Argument {i + 1} is not recognized (quote any value that contains spaces, ; or &)"
+                    : $"Unknown argument \"{word}\"";
                 throw new StartupException(ExitCode.BadOptions, $"{which}.\n\n{Usage}");
             }
 
             if (!args[i].Contains('=', StringComparison.Ordinal) && ++i == args.Count)
             {
-                throw new StartupException(ExitCode.BadOptions, $"{name} wants a value after it.\n\n{Usage}");
+                throw new StartupException(ExitCode.BadOptions, $"{name} requires a value.\n\n{Usage}");
             }
         }
     }

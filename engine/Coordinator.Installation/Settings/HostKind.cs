@@ -1,14 +1,14 @@
 namespace Coordinator.Installation;
 
-/// <summary>What runs the peers: the option Coordinator:Host.</summary>
+/// <summary>The host that runs the peers, as set by the option <c>Coordinator:Host</c>.</summary>
 internal enum HostKind
 {
-    /// <summary>Peers are grains; silos find each other by the database that they share.</summary>
+    /// <summary>Peers run as Orleans grains, and silos discover each other through a shared database.</summary>
     Orleans,
 
-    /// <summary>All peers in one process, and no other silos.</summary>
+    /// <summary>All peers run in one process, without other silos.</summary>
     Embedded,
 
-    /// <summary>A fixed list of silos, each with a database of its own and links to the others.</summary>
+    /// <summary>Peers run on a fixed list of silos, each with its own database and links to the others.</summary>
     Cluster,
 }

@@ -4,18 +4,23 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// What holds in the container image where nobody says otherwise. On a new volume the silo secures itself; a volume that an
-/// earlier image has made is served as it was, without TLS; with a PostgreSQL elsewhere the program's own defaults hold.
-/// Invariant: no volume loses its security because a setting was left out, as a file in it says how it has begun.
+/// The default settings of the container image. On a new volume, the silo enables security automatically. A volume from
+/// an earlier image is served as before, without TLS. With an external PostgreSQL, the normal defaults apply.
 /// </summary>
+/// <remarks>
+/// Invariant: omitting a setting never makes a secured volume insecure, because a file in the volume records how it was
+/// initialized.
+/// </remarks>
 internal sealed class ImageDefaults
 {
-    /// <summary>Beside the program in the image, and nowhere else.</summary>
+    /// <summary>
+    /// The name of the defaults file, which exists next to the executable only in the container image.
+    /// </summary>
     public const string FileName = "appsettings.container.json";
 
     private const string NoteName = "image.defaults";
 
-    // Sections of the file.
+    // The sections of the defaults file.
     private const string Always = "Always";
     private const string NewVolume = "NewVolume";
     private const string FormerVolume = "FormerVolume";
@@ -32,7 +37,7 @@ internal sealed class ImageDefaults
             : DataFolder.InContainer(image[$"{Always}:DataFolder"]!, programFolder);
         ImageVolume.Check(_folder);
 
-        // A note that a power failure has emptied is taken for a new volume's: that is the safe way to be wrong.
+        // Treat a marker file that a power failure has emptied as that of a new volume, which is the secure choice.
         bool isFormer = File.Exists(Note) ? File.ReadAllText(Note).Trim() == FormerVolume : FolderLock.WasTaken(_folder);
         bool? isOpen = bool.TryParse(SettingText.Clean(Given(given, "AllowInsecure")), out bool value) ? value : null;
         bool hasDatabase = !string.IsNullOrWhiteSpace(given.GetConnectionString(StorageOptions.SectionName));
@@ -46,16 +51,18 @@ internal sealed class ImageDefaults
             .Build();
     }
 
-    /// <summary>Whether this program is the one of the image.</summary>
+    /// <summary>Whether this process runs from the container image.</summary>
     public static bool IsImage => File.Exists(Path.Combine(AppContext.BaseDirectory, FileName));
 
-    /// <summary>To be put over the program's own, and below what somebody has set.</summary>
+    /// <summary>The defaults, which override <c>appsettings.json</c> and are overridden by explicit settings.</summary>
     public IConfiguration Settings { get; }
 
     private string Note => Path.Combine(_folder, NoteName);
 
-    /// <summary>Null: this is not the image.</summary>
-    /// <param name="given">What somebody has set, over what is shipped with the program.</param>
+    /// <summary>
+    /// Returns the image defaults, or <see langword="null"/> if this process does not run from the image.
+    /// </summary>
+    /// <param name="given">The configuration, with explicit settings on top of the shipped defaults.</param>
     /// <exception cref="StartupException">The volume cannot be used.</exception>
     public static ImageDefaults? Find(IConfigurationRoot given, string programFolder)
     {
@@ -65,8 +72,11 @@ internal sealed class ImageDefaults
             : null;
     }
 
-    /// <summary>To be called before the silo first uses the folder: one that was used and has no note is an earlier image's.</summary>
-    /// <exception cref="StartupException">The volume cannot be written.</exception>
+    /// <summary>
+    /// Records in the volume how it was initialized. Call this method before the silo first uses the folder, because a
+    /// used folder without the record is attributed to an earlier image.
+    /// </summary>
+    /// <exception cref="StartupException">The volume is not writable.</exception>
     public void Keep()
     {
         if (File.Exists(Note) && File.ReadAllText(Note).Trim() == _toNote)
@@ -78,11 +88,11 @@ internal sealed class ImageDefaults
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new StartupException(ExitCode.Failed, $"The volume {_folder} cannot be written: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"The volume {_folder} is not writable: {e.Message}", e);
         }
     }
 
-    /// <summary>What is shipped with the program is nobody's word.</summary>
+    /// <summary>Returns an explicitly set option, ignoring the shipped defaults.</summary>
     private static string Given(IConfigurationRoot given, string option) =>
         SiloConfiguration.IsGiven(given, option) ? given[$"{StorageOptions.SectionName}:{option}"] ?? "" : "";
 }

@@ -4,12 +4,15 @@ using System.Net.Sockets;
 
 namespace Coordinator.Installation;
 
-/// <summary>The written form of the address that a silo serves: http or https, an IP address, localhost or *, and a port.</summary>
+/// <summary>
+/// Parses the address that a silo listens on. It consists of <c>http</c> or <c>https</c>, an IP address,
+/// <c>localhost</c> or <c>*</c>, and a port.
+/// </summary>
 internal static class ListenAddress
 {
     public const string Default = "http://127.0.0.1:7400";
     public const string Allowed =
-        "http://ADDRESS:PORT or https://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all, of IPv4 and IPv6) and PORT is 0 (any free one) to 65535";
+        "http://ADDRESS:PORT or https://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all IPv4 and IPv6 addresses) and PORT is 0 (any free port) to 65535";
 
     private const string Plain = "http://";
     private const string Secure = "https://";
@@ -31,14 +34,16 @@ internal static class ListenAddress
         return ParseHost(rest[..colon]) is { } address ? new IPEndPoint(address, port) : null;
     }
 
-    /// <summary>It stands for all addresses of the machine.</summary>
+    /// <summary>Returns whether the address is a wildcard address.</summary>
     public static bool IsAny(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 
-    /// <summary>All addresses of the machine that are of the same kind as this one, or of both.</summary>
+    /// <summary>
+    /// Returns the wildcard address for the given address family. The IPv6 wildcard also covers IPv4.
+    /// </summary>
     public static IPAddress AnyOf(IPAddress address) =>
         address.AddressFamily == AddressFamily.InterNetworkV6 ? IPAddress.IPv6Any : IPAddress.Any;
 
-    /// <summary>The address with its port, or with the next one that nobody listens at.</summary>
+    /// <summary>Returns the endpoint if its port is free, or else the endpoint with the next free port.</summary>
     public static IPEndPoint FirstFree(IPEndPoint wanted)
     {
         for (int port = wanted.Port; port < IPEndPoint.MaxPort; port++)
@@ -53,7 +58,7 @@ internal static class ListenAddress
     {
         using Socket probe = new(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         if (endpoint.Address.Equals(IPAddress.IPv6Any))
-            probe.DualMode = true; // As the web server listens there.
+            probe.DualMode = true; // The web server also listens in dual mode on this address.
         try
         {
             probe.Bind(endpoint);
@@ -77,7 +82,7 @@ internal static class ListenAddress
             return Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
         }
 
-        // "1" and "127.1" are addresses to IPAddress, but hardly what anybody means; IPv6 stands in brackets.
+        // IPAddress accepts "1" and "127.1", which are almost certainly mistakes. An IPv6 address must be in brackets.
         bool isV6 = host.StartsWith('[') && host.EndsWith(']');
         return (isV6 || host.Count(c => c == '.') == 3)
             && IPAddress.TryParse(isV6 ? host[1..^1] : host, out IPAddress? address)
@@ -86,12 +91,14 @@ internal static class ListenAddress
     }
 
     /// <inheritdoc cref="ReachableFromHere(Uri)"/>
-    /// <param name="url">As the silo was told where to listen; anything else stays as it is.</param>
+    /// <param name="url">A listen address. Any other text is returned unchanged.</param>
     public static string ReachableFromHere(string url) => Parse(url) is { } listens && IsAny(listens.Address)
         ? $"{(IsSecure(url) ? Secure : Plain)}127.0.0.1:{listens.Port}"
         : url;
 
-    /// <summary>A silo that listens at all addresses is called at loopback.</summary>
+    /// <summary>
+    /// Replaces a wildcard address with the loopback address, so that a local client can connect to it.
+    /// </summary>
     public static Uri ReachableFromHere(Uri address) =>
         IPAddress.TryParse(address.Host.Trim('[', ']'), out IPAddress? ip) && IsAny(ip)
             ? new UriBuilder(address) { Host = "127.0.0.1" }.Uri

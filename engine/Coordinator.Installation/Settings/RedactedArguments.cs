@@ -1,6 +1,8 @@
 namespace Coordinator.Installation;
 
-/// <summary>Command-line arguments for a message, without what may be a password or a piece of one.</summary>
+/// <summary>
+/// Formats command-line arguments for messages, hiding anything that may be a password or part of one.
+/// </summary>
 internal static class RedactedArguments
 {
     public const string Hidden = "…";
@@ -16,7 +18,7 @@ internal static class RedactedArguments
         if (word.StartsWith("--", StringComparison.Ordinal))
             return word.Split('=')[0] is var name && name.Contains('@', StringComparison.Ordinal) ? Hidden : name;
 
-        // A value that the shell has cut at its spaces is several words.
+        // Hide all later arguments, because the shell splits an unquoted value at its spaces.
         bool followsSecret = words.Take(at).Any(before =>
             Secrets.Any(secret => before.Contains(secret, StringComparison.OrdinalIgnoreCase)));
         return followsSecret || word.AsSpan().IndexOfAny('=', '@', ';') >= 0 ? Hidden : word;

@@ -2,25 +2,33 @@ using Coordinator.Grains.Backup;
 
 namespace Coordinator.Installation;
 
-/// <summary>What a new cluster is to be made of, in empty databases.</summary>
-/// <param name="File">Absolute: the file of the only group, or a folder with one of each group.</param>
-/// <param name="Floor">Log index and revision begin here at the lowest.</param>
-/// <param name="HoldBack">Null: as long as any holder may live.</param>
+/// <summary>The options for restoring a new cluster into empty databases.</summary>
+/// <param name="File">
+/// The absolute path of the only group's snapshot file, or of a folder with one file per group.
+/// </param>
+/// <param name="Floor">The minimum initial log index and revision.</param>
+/// <param name="HoldBack">The grace period, or <see langword="null"/> for the longest possible hold time.</param>
 internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBack)
 {
     private const string Pattern = "*.snapshot";
 
-    /// <exception cref="StartupException">A file cannot be read, is damaged, or is missing, or they do not allow what was asked.</exception>
+    /// <summary>Reads and validates the snapshot files.</summary>
+    /// <exception cref="StartupException">
+    /// A file is unreadable, corrupt or missing, or the files conflict with the options.
+    /// </exception>
     public ClusterRestore Open(int groups)
     {
         ClusterRestore restore = new() { Files = [.. FilesIn(File).Select(OpenFile)], Floor = Floor, HoldBack = HoldBack };
         return restore.Problem(groups) is { } problem
-            ? throw new StartupException(ExitCode.BadSnapshot, $"{File} cannot be restored so: {problem}.")
+            ? throw new StartupException(ExitCode.BadSnapshot, $"Cannot restore {File}: {problem}.")
             : restore;
     }
 
-    /// <summary>The snapshot files in a folder, by their names; what is no folder is one itself.</summary>
-    /// <exception cref="StartupException">The folder has none, or cannot be read.</exception>
+    /// <summary>
+    /// Returns the snapshot files in a folder, sorted by name. A path that is not a folder is returned as the only
+    /// file.
+    /// </summary>
+    /// <exception cref="StartupException">The folder is unreadable or contains no snapshot files.</exception>
     public static IReadOnlyList<string> FilesIn(string path)
     {
         if (!Directory.Exists(path))
@@ -29,15 +37,16 @@ internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBac
         {
             return Directory.GetFiles(path, Pattern) is { Length: > 0 } files
                 ? [.. files.Order(StringComparer.Ordinal)]
-                : throw new StartupException(ExitCode.BadSnapshot, $"The folder {path} has no file with a name such as {Pattern}.");
+                : throw new StartupException(ExitCode.BadSnapshot, $"The folder {path} contains no files that match {Pattern}.");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new StartupException(ExitCode.Failed, $"{path} cannot be read: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to read {path}: {e.Message}", e);
         }
     }
 
-    /// <exception cref="StartupException">The file cannot be read, or is damaged.</exception>
+    /// <summary>Reads and verifies a snapshot file.</summary>
+    /// <exception cref="StartupException">The file is unreadable or corrupt.</exception>
     public static SnapshotFile OpenFile(string path)
     {
         try
@@ -46,11 +55,11 @@ internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBac
         }
         catch (InvalidDataException e)
         {
-            throw new StartupException(ExitCode.BadSnapshot, $"{path} is no snapshot that can be used: {e.Message}.", e);
+            throw new StartupException(ExitCode.BadSnapshot, $"{path} is not a usable snapshot: {e.Message}.", e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new StartupException(ExitCode.Failed, $"{path} cannot be read: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to read {path}: {e.Message}", e);
         }
     }
 }

@@ -5,21 +5,26 @@ using Microsoft.Extensions.Configuration.Json;
 
 namespace Coordinator.Installation;
 
-/// <summary>Where options come from: appsettings.json beside the program, the file of --config, the environment, the command line; the later wins.</summary>
+/// <summary>
+/// Loads the configuration from <c>appsettings.json</c> next to the executable, the <c>--config</c> file, the
+/// environment and the command line. Later sources override earlier ones.
+/// </summary>
 internal static class SiloConfiguration
 {
     private const string FileName = "appsettings.json";
 
-    /// <summary>Whether somebody has set the option, and not only the file that is shipped with the program.</summary>
+    /// <summary>Returns whether the option was set explicitly rather than by the shipped defaults.</summary>
     public static bool IsGiven(IConfiguration configuration, string option) =>
         IsSet((IConfigurationRoot)configuration, $"{StorageOptions.SectionName}:{option}");
 
-    /// <param name="path">With its section.</param>
+    /// <summary>Returns whether a key was set explicitly.</summary>
+    /// <param name="path">The full configuration key, including its section.</param>
     public static bool IsSet(IConfigurationRoot configuration, string path) => configuration.Providers.Any(provider =>
         provider is not (JsonConfigurationProvider { Source.Path: FileName } or ChainedConfigurationProvider)
         && (provider.TryGet(path, out _) || provider.GetChildKeys([], path).Any()));
 
-    /// <exception cref="StartupException">The command line or a file cannot be read.</exception>
+    /// <summary>Loads the configuration.</summary>
+    /// <exception cref="StartupException">The command line is invalid, or a file cannot be read.</exception>
     public static IConfiguration Load(string[] args)
     {
         CommandLine.Check(args);
@@ -31,7 +36,8 @@ internal static class SiloConfiguration
         return ImageDefaults.Find(configuration, AppContext.BaseDirectory) is { } image ? Build(args, given, image.Settings) : configuration;
     }
 
-    /// <param name="image">What the container image says otherwise than the program's file; null: this is none.</param>
+    /// <summary>Builds the configuration from all sources.</summary>
+    /// <param name="image">The defaults of the container image, or <see langword="null"/> outside the image.</param>
     private static IConfigurationRoot Build(string[] args, string? given, IConfiguration? image)
     {
         IConfigurationBuilder builder = new ConfigurationBuilder()
@@ -50,10 +56,13 @@ internal static class SiloConfiguration
         string path = SettingText.ResolvePath(text, out string? asItStands);
         return asItStands ?? (File.Exists(path)
             ? path
-            : throw new StartupException(ExitCode.BadOptions, $"There is no file {SettingText.Printable(path)} (--config)."));
+            : throw new StartupException(ExitCode.BadOptions, $"The --config file {SettingText.Printable(path)} does not exist."));
     }
 
-    /// <summary>.NET reads U+FFFD in the place of what is not in UTF-8. In a comment that is no harm; in a password it is.</summary>
+    /// <summary>
+    /// Rejects a file whose values are not valid UTF-8. .NET replaces invalid bytes with U+FFFD, which is harmless in a
+    /// comment but would corrupt a password.
+    /// </summary>
     private static void CheckEncoding(string file)
     {
         string misread;
@@ -61,19 +70,19 @@ internal static class SiloConfiguration
         {
             byte[] content = File.Exists(file) ? File.ReadAllBytes(file) : [];
             if (content is [not 0, 0, ..] or [0, not 0, ..])
-                throw new StartupException(ExitCode.BadOptions, $"{file} is not in UTF-8: save it so.");
+                throw new StartupException(ExitCode.BadOptions, $"{file} is not encoded in UTF-8. Save it as UTF-8.");
             if (content.Length == 0 || TextDecoder.Decode(content) is not null)
                 return;
             misread = string.Join(", ", new ConfigurationBuilder().AddJsonStream(new MemoryStream(content)).Build().AsEnumerable()
                 .Where(setting => setting.Value?.Contains('\uFFFD') == true).Select(setting => setting.Key));
         }
-        // Who reads it says so.
+        // The configuration loader reports these errors.
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException)
         {
             return;
         }
         if (misread.Length > 0)
-            throw new StartupException(ExitCode.BadOptions, $"{file} is not in UTF-8, so {misread} would be misread: save it so.");
+            throw new StartupException(ExitCode.BadOptions, $"{file} is not encoded in UTF-8, so {misread} would be read incorrectly. Save it as UTF-8.");
     }
 
     private static StartupException Refused(FileLoadExceptionContext context)
@@ -84,7 +93,7 @@ internal static class SiloConfiguration
         while (cause is not JsonException && cause.InnerException is { } inner)
             cause = inner;
 
-        // Counted from 0. The message tells the place once more, in the parser's words.
+        // The parser's positions are zero-based. Its message repeats them, so that part is removed.
         string place = cause is JsonException { LineNumber: { } line, BytePositionInLine: { } at } ? $", line {line + 1}, character {at + 1}" : "";
         string what = cause.Message.Split(" LineNumber:")[0];
         return new StartupException(ExitCode.BadOptions, $"{file}{place}: {what}", context.Exception);

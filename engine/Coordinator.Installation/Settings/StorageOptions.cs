@@ -2,27 +2,31 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Installation;
 
-/// <summary>Where a silo keeps what it stores.</summary>
+/// <summary>Options that specify where a silo stores its data.</summary>
 internal record StorageOptions
 {
     public const string SectionName = "Coordinator";
 
-    /// <summary>Absolute.</summary>
+    /// <summary>The absolute path of the data folder.</summary>
     public required string DataFolder { get; init; }
 
     /// <summary>
-    /// The data folder of a silo on this machine that this one is to run beside, over the same PostgreSQL; null: it is the first.
+    /// The data folder of another local silo whose PostgreSQL this silo shares, or <see langword="null"/> if this is
+    /// the first silo.
     /// </summary>
     public required string? Join { get; init; }
 
-    /// <summary>What the silos of this machine share is kept in this folder.</summary>
+    /// <summary>The folder for the files that all silos on this machine share.</summary>
     public string SharedFolder => Join ?? DataFolder;
 
-    /// <summary>Of what this machine knows of the databases, in case they go back in time.</summary>
+    /// <summary>The folder for the durability markers, which detect database rollbacks.</summary>
     public string WitnessFolder => Path.Combine(SharedFolder, "witness");
 
     public required PostgresOptions Postgres { get; init; }
 
-    /// <summary>ConnectionStrings:Coordinator: a server to use in place of a private one.</summary>
+    /// <summary>
+    /// The value of <c>ConnectionStrings:Coordinator</c>, which specifies a PostgreSQL server to use instead of a
+    /// private one.
+    /// </summary>
     public required string? ConnectionString { get; init; }
 }

@@ -4,7 +4,7 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Installation;
 
-/// <summary>Reads where a silo keeps what it stores, and gathers what is wrong with that.</summary>
+/// <summary>Reads the <see cref="StorageOptions"/> from the configuration and collects errors.</summary>
 internal static class StorageOptionsReader
 {
     public const string DefaultDataFolder = "./data";
@@ -22,7 +22,7 @@ internal static class StorageOptionsReader
 
     public static HostKind ReadHost(SettingReader settings) => settings.Choice("Host", HostKind.Orleans, "Orleans, Embedded or Cluster");
 
-    /// <summary>It alone, whatever else is wrong or missing.</summary>
+    /// <summary>Reads only the data folder, ignoring errors in other settings.</summary>
     public static string ReadDataFolder(IConfiguration configuration) =>
         ReadDataFolder(configuration, new SettingReader(configuration.GetSection(StorageOptions.SectionName)));
 
@@ -33,7 +33,7 @@ internal static class StorageOptionsReader
             return folder;
         string found = DataFolder.InContainer(folder, AppContext.BaseDirectory);
         if (found != folder)
-            settings.AddNote($"The data is in {found}, where an earlier start has left it, and not in {folder}: see that it is kept, in a volume there.");
+            settings.AddNote($"The data is in {found}, where an earlier start created it, instead of {folder}. Mount a volume at that path to keep the data.");
         return found;
     }
 
@@ -52,9 +52,7 @@ internal static class StorageOptionsReader
         catch (DatabaseRefusedException e)
         {
             settings.AddProblem(
-                $"ConnectionStrings:Coordinator: {e.Message} Allowed is for instance "
-                + "\"Host=localhost;Username=coordinator;Password=…;Database=coordinator\" or "
-                + "\"postgres://coordinator:…@localhost/coordinator\".");
+                $"ConnectionStrings:Coordinator: {e.Message} Valid examples are \"Host=localhost;Username=coordinator;Password=…;Database=coordinator\" and \"postgres://coordinator:…@localhost/coordinator\".");
             return null;
         }
     }

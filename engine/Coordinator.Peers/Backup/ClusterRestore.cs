@@ -3,53 +3,68 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains.Backup;
 
-/// <summary>What a new cluster is made of, if not of nothing (rule 19): a file for each of its groups.</summary>
+/// <summary>
+/// The snapshot files and settings from which a new cluster is restored, with one file per group (rule 19).
+/// </summary>
 public sealed record ClusterRestore
 {
-    /// <summary>In the order of their groups, however they are given.</summary>
+    /// <summary>The snapshot files, sorted by group.</summary>
     public required IReadOnlyList<SnapshotFile> Files
     {
         get;
         init => field = [.. value.OrderBy(file => file.Header.Group)];
     }
 
-    /// <summary>Log index and revision of each group begin here at the lowest: the operator knows of a higher one than the files.</summary>
+    /// <summary>
+    /// The minimum initial log index and revision of each group. The operator sets it when values above those in the
+    /// files were issued.
+    /// </summary>
     public long Floor { get; init; }
 
-    /// <summary>For how long nothing is granted; null: as long as any holder that a group may have had can act on what it had.</summary>
+    /// <summary>
+    /// The grace period during which the restored cluster grants nothing, or <see langword="null"/> to use
+    /// <see cref="LongestHold"/>.
+    /// </summary>
     public TimeSpan? HoldBack { get; init; }
 
     /// <summary>
-    /// After a file was written, sessions and leases with any TTL that is allowed may have begun, so the file's own
-    /// longest one says nothing. An operator who knows better may say so.
+    /// The default grace period, which is the longest time that a former holder can still act on a grant.
     /// </summary>
+    /// <remarks>
+    /// Sessions and leases with any allowed TTL may have started after a file was written, so the longest TTL in the
+    /// file is not a safe bound. An operator who knows a lower bound can set <see cref="HoldBack"/>.
+    /// </remarks>
     public static TimeSpan LongestHold => Contracts.Limits.TtlMax + Contracts.Limits.LockDelayMax;
 
     internal long HoldBackUs => (long)(HoldBack ?? LongestHold).TotalMicroseconds;
 
-    /// <summary>Null: a cluster of so many groups can be made of it; otherwise why not.</summary>
+    /// <summary>
+    /// Returns the reason why a cluster with the given number of groups cannot be restored from these files, or
+    /// <see langword="null"/> if it can.
+    /// </summary>
     public string? Problem(int groups) => Incomplete(groups) ?? Files.Select(file => Foreign(file, groups)).FirstOrDefault(Is)
         ?? (Floor > RestoredState.StartMax
-            ? $"the floor {Floor} is above {RestoredState.StartMax}: correct --floor, or leave it out"
+            ? $"the floor {Floor} exceeds the maximum of {RestoredState.StartMax}. Correct or omit --floor"
             : Files.Select(Unfit).FirstOrDefault(Is));
 
     /// <summary>
-    /// Where all groups begin: above all that any of those before can have given out, which have no more than an entry a
-    /// microsecond.
+    /// Returns the initial log index and revision of all groups. The value exceeds every value that the previous groups
+    /// can have issued, because a group appends at most one entry per microsecond.
     /// </summary>
     internal long StartAt(DateTimeOffset now) => Math.Max(HighestInFiles + 1, Math.Max(MicrosecondsOf(now), Floor));
 
     /// <summary>
-    /// As <see cref="StartAt"/>, where the clock vouches for it. One that says less than the files were at is behind, or the group had begun
-    /// above it: what it has given out after the files were written can't be told from the time then.
+    /// Returns <see cref="StartAt"/> after checking that the clock or the floor is ahead of the files. If the clock is
+    /// not ahead, it is either slow or the previous group started above it. The time is then no upper bound for the
+    /// tokens that were issued after the files were written.
     /// </summary>
-    /// <exception cref="GroupStartException">It does not, and the operator has named no floor above the files.</exception>
+    /// <exception cref="GroupStartException">
+    /// Neither the clock nor the floor is above the highest index or revision in the files.
+    /// </exception>
     internal long SafeStartAt(DateTimeOffset now) => MicrosecondsOf(now) > HighestInFiles || Floor > HighestInFiles
         ? StartAt(now)
         : throw new GroupStartException(
-            $"The snapshot files come up to index or revision {HighestInFiles}, and by this machine's clock, {now:u}, a new cluster begins at "
-            + $"{MicrosecondsOf(now)}: after they were written the group may have given out tokens that would be given out again. Correct the "
-            + "clock if it is behind. If it is right, give --floor a number above the highest token that any guarded resource has seen.");
+            $"The snapshot files reach index or revision {HighestInFiles}, but by this machine's clock ({now:u}) a new cluster would start at {MicrosecondsOf(now)}. Fencing tokens issued after the files were written could be issued again. Correct the clock if it is behind. Otherwise, set --floor above the highest token that any guarded resource has seen.");
 
     private long HighestInFiles => Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
 
@@ -60,36 +75,40 @@ public sealed record ClusterRestore
 
     private static bool Is(string? problem) => problem is not null;
 
-    /// <summary>They have to be all groups of one cluster, each once.</summary>
+    /// <summary>
+    /// Checks that the files belong to one cluster and contain each of its groups exactly once. Returns the problem, or
+    /// <see langword="null"/>.
+    /// </summary>
     private string? Incomplete(int groups)
     {
         if (Files.Select(file => file.Header.ClusterId).Distinct().ToArray() is { Length: > 1 } clusters)
-            return $"its files are of {clusters.Length} clusters: {string.Join(", ", clusters)}";
+            return $"the files belong to {clusters.Length} different clusters: {string.Join(", ", clusters)}";
         int[] there = [.. Files.Select(file => file.Header.Group)];
         if (there.GroupBy(group => group).FirstOrDefault(same => same.Count() > 1) is { } twice)
-            return $"group {twice.Key} is there {twice.Count()} times: leave one file of it";
+            return $"there are {twice.Count()} files for group {twice.Key}. Keep only one of them";
         if (Enumerable.Range(0, groups).Except(there).ToArray() is { Length: > 0 } missing)
-            return $"{NamesOf(missing)} missing, and Coordinator:Groups is {groups}: there has to be a file of each group of the cluster before";
+            return $"{NamesOf(missing)} missing, and Coordinator:Groups is {groups}. Provide one file for each group of the original cluster";
         return there.Where(group => group >= groups).ToArray() is { Length: > 0 } more
-            ? $"{NamesOf(more)} there too, and Coordinator:Groups is {groups}: it has to be as many as the cluster before had"
+            ? $"{NamesOf(more)} also present, but Coordinator:Groups is {groups}. Set it to the number of groups in the original cluster"
             : null;
     }
 
-    /// <summary>With another number of groups names would be looked for where their state is not (rule 21).</summary>
+    /// <summary>
+    /// Checks that every key in the file maps to the file's group. With a different group count, names would be routed
+    /// to groups that do not have their state (rule 21).
+    /// </summary>
     private static string? Foreign(SnapshotFile file, int groups) =>
         StateContents.KeyOfOtherGroup(file.State, groups) is { } key
-            ? $"\"{key}\" in the file of group {file.Header.Group} belongs to another of {groups} groups: the cluster before had another "
-                + "number of them. Set Coordinator:Groups to that"
+            ? $"key \"{key}\" is in the file of group {file.Header.Group}, but maps to a different group when there are {groups} groups. Set Coordinator:Groups to the number of groups in the original cluster"
             : null;
 
     private string? Unfit(SnapshotFile file)
     {
         var longest = TimeSpan.FromMicroseconds(StateContents.Of(file.State).LongestHoldUs);
         return Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax
-            ? $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} leaves no room for another group's"
+            ? $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} is too high for a restored group to start above it"
             : HoldBack < longest
-                ? $"a holder in group {file.Header.Group} may act on what it holds for {longest}, and grants would be held back for {HoldBack} "
-                    + "only: correct --hold-back, or leave it out"
+                ? $"a holder in group {file.Header.Group} can keep using its grant for {longest}, but the grace period is only {HoldBack}. Increase or omit --hold-back"
             : null;
     }
 

@@ -4,9 +4,10 @@ using Coordinator.Replica;
 namespace Coordinator.Grains.Backup;
 
 /// <summary>
-/// A group's snapshot on its way to whoever asked for it, or why there is none. Disposed of, it makes room for the next.
+/// The result of a request for a group's snapshot, which is either the snapshot or an error. Disposing the result
+/// allows the next snapshot to be taken.
 /// </summary>
-/// <param name="state">Null: refused.</param>
+/// <param name="state">The snapshot, or <see langword="null"/> if the request was rejected.</param>
 public sealed class SavedGroup(ErrorCode error, string message, SavedState? state, Action? free = null) : IDisposable
 {
     private Action? _free = free;

@@ -5,12 +5,12 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains.Backup;
 
 /// <summary>
-/// A group's snapshot as a file: header, the state's bytes, SHA-256 of both. Invariant of one that was read: the checksum
-/// is right, the state is whole, and it is what the header says.
+/// A file that contains a group's snapshot. It consists of a header, the serialized state and a SHA-256 hash of both.
 /// </summary>
+/// <remarks>Invariant: a parsed file has a valid checksum and a complete state that matches the header.</remarks>
 public sealed class SnapshotFile
 {
-    /// <summary>What is sent or written at a time.</summary>
+    /// <summary>The number of bytes that are sent or written at a time.</summary>
     private const int PieceBytes = 64 * 1024;
 
     private SnapshotFile(SnapshotFileHeader header, CoordinationState state, byte[] sha256)
@@ -24,7 +24,7 @@ public sealed class SnapshotFile
 
     public CoordinationState State { get; }
 
-    /// <summary>As it stands at the file's end.</summary>
+    /// <summary>The SHA-256 hash that is stored at the end of the file.</summary>
     public ReadOnlyMemory<byte> Sha256 { get; }
 
     public static long LengthOf(SavedState state)
@@ -33,7 +33,7 @@ public sealed class SnapshotFile
         return SnapshotFileHeader.Bytes + (long)state.Bytes.Length + SHA256.HashSizeInBytes;
     }
 
-    /// <summary>The file's bytes, in order; they are made as they are taken, and the state's are not copied.</summary>
+    /// <summary>Lazily enumerates the contents of the file in order, without copying the serialized state.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(SavedState state)
     {
         ArgumentNullException.ThrowIfNull(state);
@@ -50,23 +50,26 @@ public sealed class SnapshotFile
         yield return hash.GetHashAndReset();
     }
 
-    /// <exception cref="InvalidDataException">It is damaged, or no such file; the message names what is wrong.</exception>
+    /// <summary>Parses and validates a snapshot file.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The data is corrupt or is not a snapshot file. The message describes the problem.
+    /// </exception>
     public static SnapshotFile Parse(ReadOnlyMemory<byte> bytes)
     {
         var header = SnapshotFileHeader.Parse(bytes.Span);
-        // Compared by subtraction: a damaged length could be any number.
+        // Subtract instead of adding, because a corrupt length can have any value and could overflow.
         long rest = bytes.Length - (long)SnapshotFileHeader.Bytes - SHA256.HashSizeInBytes;
         if (header.StateBytes != rest)
-            throw new InvalidDataException($"it says that it holds {header.StateBytes} bytes of state, and there are {rest}");
+            throw new InvalidDataException($"the header declares {header.StateBytes} bytes of state, but the file contains {rest}");
         ReadOnlySpan<byte> stored = bytes.Span[^SHA256.HashSizeInBytes..];
         if (!stored.SequenceEqual(SHA256.HashData(bytes.Span[..^SHA256.HashSizeInBytes])))
-            throw new InvalidDataException("it is damaged: its SHA-256 is another one than it says");
+            throw new InvalidDataException("the file is corrupt (SHA-256 checksum mismatch)");
         ReadOnlyMemory<byte> stateBytes = bytes.Slice(SnapshotFileHeader.Bytes, (int)rest);
         CoordinationState state = ReadState(stateBytes);
         var found = SnapshotFileHeader.Of(SavedState.Of(state, stateBytes));
         return found == header
             ? new SnapshotFile(header, state, stored.ToArray())
-            : throw new InvalidDataException("what it says at its beginning is not what it holds");
+            : throw new InvalidDataException("the header does not match the state in the file");
     }
 
     private static CoordinationState ReadState(ReadOnlyMemory<byte> bytes)
@@ -77,7 +80,7 @@ public sealed class SnapshotFile
         }
         catch (InvalidDataException e)
         {
-            throw new InvalidDataException($"its state cannot be read: {e.Message}", e);
+            throw new InvalidDataException($"the state in the file cannot be read: {e.Message}", e);
         }
     }
 }

@@ -4,8 +4,8 @@ using Coordinator.Replica;
 namespace Coordinator.Grains.Backup;
 
 /// <summary>
-/// What a snapshot file says before the state's bytes: fixed places, little-endian, the cluster id in the order of its
-/// text. A released version of it never changes.
+/// The header that precedes the state in a snapshot file. Fields have fixed offsets and are little-endian, except for
+/// the cluster ID, which is big-endian. A released format version never changes.
 /// </summary>
 public sealed record SnapshotFileHeader
 {
@@ -25,10 +25,10 @@ public sealed record SnapshotFileHeader
 
     public required long Revision { get; init; }
 
-    /// <summary>The group's own clock, microseconds.</summary>
+    /// <summary>The group's log time, in microseconds.</summary>
     public required long LogTimeUs { get; init; }
 
-    /// <summary>Of the state that follows.</summary>
+    /// <summary>The length in bytes of the serialized state that follows the header.</summary>
     public required long StateBytes { get; init; }
 
     private static ReadOnlySpan<byte> Magic => "Coordinator snapshot"u8;
@@ -63,16 +63,19 @@ public sealed record SnapshotFileHeader
         return bytes;
     }
 
-    /// <exception cref="InvalidDataException">It is another kind of file, or of a later program.</exception>
+    /// <summary>Parses the header at the start of <paramref name="bytes"/>.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The data is not a snapshot file, or has an unsupported format version.
+    /// </exception>
     public static SnapshotFileHeader Parse(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < Bytes)
-            throw new InvalidDataException($"it has {bytes.Length} bytes, fewer than the {Bytes} that it begins with");
+            throw new InvalidDataException($"the file has {bytes.Length} bytes, which is less than the {Bytes}-byte header");
         if (!bytes.StartsWith(Magic))
-            throw new InvalidDataException("it is no snapshot file: it begins otherwise");
+            throw new InvalidDataException("the file does not start with the signature of a snapshot file");
         int version = BinaryPrimitives.ReadInt32LittleEndian(bytes[20..]);
         if (version != FormatVersion)
-            throw new InvalidDataException($"its format version is {version}, and this program knows {FormatVersion}: use a later one");
+            throw new InvalidDataException($"the file has format version {version}, but this build supports only version {FormatVersion}. Use a newer version of Coordinator");
         long Number(ReadOnlySpan<byte> all, int i) => BinaryPrimitives.ReadInt64LittleEndian(all[(48 + (i * sizeof(long)))..]);
         return new SnapshotFileHeader
         {

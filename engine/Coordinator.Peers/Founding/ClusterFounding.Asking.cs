@@ -3,12 +3,18 @@ using Coordinator.Contracts;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Asks the other silos about the cluster, and founds it with them. Invariant: it is founded only if all silos are reached,
-/// none knows of a cluster, and all are configured alike.
+/// Queries the other silos for an existing cluster, and bootstraps a new one with them if there is none.
 /// </summary>
+/// <remarks>
+/// Invariant: a cluster is bootstrapped only if all silos are reachable, none knows of a cluster, and all have the same
+/// configuration.
+/// </remarks>
 internal sealed partial class ClusterFounding
 {
-    /// <summary>Null: no silo knows a cluster yet, and this one must not found it now.</summary>
+    /// <summary>
+    /// Returns the bootstrap record of an existing or newly created cluster, or <see langword="null"/> if this silo
+    /// must keep waiting.
+    /// </summary>
     private async Task<ClusterBootstrap?> AskAsync(CancellationToken cancellationToken)
     {
         (string Silo, BootstrapAnswer? Answer)[] told = await Task.WhenAll(
@@ -16,7 +22,7 @@ internal sealed partial class ClusterFounding
         ClusterBootstrap[] known = [.. told.Select(one => one.Answer?.Bootstrap).OfType<ClusterBootstrap>()];
         if (known.Select(one => one.ClusterId).Distinct().Count() > 1)
         {
-            Wait("The other silos belong to two different clusters: check which of them are configured with this one's name and secret.");
+            Wait("The other servers belong to different clusters. Check which of them are configured with this cluster's name and secret.");
             return null;
         }
         if (known.Length > 0)
@@ -28,20 +34,17 @@ internal sealed partial class ClusterFounding
         }
         if (told.Where(one => one.Answer is null).Select(one => one.Silo).ToArray() is { Length: > 0 } missing)
         {
-            Wait($"No silo that is reached knows the cluster; if it is new, it is founded when all of its silos are; missing: "
-                + $"{string.Join(", ", missing)}.");
+            Wait($"No reachable server knows the cluster. A new cluster is bootstrapped when all of its servers are reachable. Waiting for: {string.Join(", ", missing)}.");
             return null;
         }
         if (told.FirstOrDefault(one => !one.Answer!.Silos.SequenceEqual(_silos)) is { Answer: { } differing } other)
         {
-            Wait($"Silo {other.Silo} is configured with the silos {string.Join(", ", differing.Silos)}, this one with "
-                + $"{string.Join(", ", _silos)}: they have to be the same on all.");
+            Wait($"Server {other.Silo} is configured with the servers {string.Join(", ", differing.Silos)}, but this server with {string.Join(", ", _silos)}. The list must be the same on all servers.");
             return null;
         }
         if (told.FirstOrDefault(one => Math.Max(one.Answer!.Groups, 1) != options.Groups) is { Answer: { } counting } differs)
         {
-            Wait($"Silo {differs.Silo} is configured with Coordinator:Groups = {Math.Max(counting.Groups, 1)}, this one with "
-                + $"{options.Groups}: it has to be the same on all.");
+            Wait($"Server {differs.Silo} is configured with Coordinator:Groups = {Math.Max(counting.Groups, 1)}, but this server with {options.Groups}. The value must be the same on all servers.");
             return null;
         }
         if (told.Select(one => RestoreAgreement.Between(one.Silo, one.Answer!.Restore, _restore))
@@ -52,8 +55,7 @@ internal sealed partial class ClusterFounding
         }
         if (_silos.Length % 2 == 0)
         {
-            Wait($"A new cluster is founded with an odd number of silos, and {_silos.Length} are configured: an even one "
-                + "survives no more failures. Further silos can be added later.");
+            Wait($"A new cluster requires an odd number of servers, but {_silos.Length} are configured. An even number tolerates no additional failures. You can add more servers later.");
             return null;
         }
         if (_silos[0] == options.SiloId)
@@ -62,11 +64,14 @@ internal sealed partial class ClusterFounding
             DateTimeOffset latest = told.Select(one => DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.TimeUs / 1000)).Append(own).Max();
             return Found(told.ToDictionary(one => one.Silo, one => new Guid(one.Answer!.StorageId.Span)), latest);
         }
-        Wait($"Silo {_silos[0]} founds the cluster.");
+        Wait($"Waiting for server {_silos[0]} to bootstrap the cluster.");
         return null;
     }
 
-    /// <summary>Null: the silo is not reached, or has not stored its id yet.</summary>
+    /// <summary>
+    /// Queries one silo. Returns <see langword="null"/> if the silo is unreachable or has not stored its storage ID
+    /// yet.
+    /// </summary>
     private async Task<BootstrapAnswer?> AskAsync(string silo, CancellationToken cancellationToken)
     {
         ForwardedAnswer answer = await others.AskAsync(

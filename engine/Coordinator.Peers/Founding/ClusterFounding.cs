@@ -6,14 +6,15 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// How a silo of a cluster gets its first peers, one of each group (rule 1). First each silo stores a random storage id.
-/// The silo whose id comes first in order founds the cluster, once it reaches all others and none knows of one; the first
-/// state lists the storage ids that they have reported. Invariant: a peer is only stored in the database whose storage id
-/// is listed for it, so an emptied database never brings an old peer back. A start that was cut short at any point is
-/// continued by the next one.
-/// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
+/// <summary>Creates the initial peers of a silo in a cluster, one per group (rule 1).</summary>
+/// <remarks>
+/// Each silo first stores a random storage ID. The silo whose ID sorts first bootstraps the cluster once it reaches all
+/// other silos and none of them knows of a cluster. The initial state lists the storage IDs that the silos reported. An
+/// interrupted start is resumed by the next start.
+/// <para>Invariant: a peer is stored only in the database whose storage ID is listed for it, so an emptied database
+/// never revives an old peer.</para>
+/// </remarks>
+[SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class ClusterFounding(
     PeerDatabase database, SiloGroupOptions options, OtherSilos others, TimeProvider time, ILogger log)
 {
@@ -30,25 +31,28 @@ internal sealed partial class ClusterFounding(
 
     private bool _isFounder;
 
-    /// <summary>What the founding waits for, for the status page.</summary>
+    /// <summary>The reason why the bootstrap is waiting, for the status page.</summary>
     public string Waiting { get; private set; } = "";
 
-    /// <summary>Why this silo is no part of a new cluster, though it may join one that others know.</summary>
+    /// <summary>
+    /// The reason why this silo must not help bootstrap a new cluster, or <see langword="null"/>. The silo can still
+    /// join an existing cluster.
+    /// </summary>
     private string? ProblemOfFounding => _known is null && _stored is { Bootstrap: null } ? _problemOfFounding : null;
 
-    /// <summary>Makes the database this silo's.</summary>
-    /// <exception cref="GroupStartException">It is another's, or of a cluster with another number of groups.</exception>
+    /// <summary>Claims the database for this silo.</summary>
+    /// <exception cref="GroupStartException">
+    /// The database belongs to another silo, or to a cluster with a different number of groups.
+    /// </exception>
     public async Task ClaimAsync(CancellationToken cancellationToken)
     {
         StoredSilo silo = await database.ClaimForSiloAsync(options.SiloId, cancellationToken)
             ?? throw new GroupStartException(
-                "The database holds the cluster of an embedded host. Give this silo an empty database, or start it with "
-                + "Coordinator:Host = Embedded.");
+                "The database contains the cluster of an embedded host. Give this server an empty database, or start it with Coordinator:Host = Embedded.");
         if (silo.SiloId != options.SiloId)
         {
             throw new GroupStartException(
-                $"The database is that of silo {silo.SiloId}, and this is silo {options.SiloId}. "
-                + "Correct Coordinator:Cluster:SiloId, or give this silo its own database.");
+                $"The database belongs to server {silo.SiloId}, but this is server {options.SiloId}. Correct Coordinator:Cluster:SiloId, or give this server its own database.");
         }
         if (silo.Bootstrap is not null)
             _known = Checked(ClusterBootstrap.Parser.ParseFrom(silo.Bootstrap));
@@ -56,10 +60,10 @@ internal sealed partial class ClusterFounding(
     }
 
     /// <summary>
-    /// For a silo that is started to restore a snapshot: refuses unless its database is empty, or has its part of this same
-    /// restore and no group has had a leader yet. So what one start has restored is not restored again by the next.
+    /// Prevents a completed restore from running again on the next start. A restore is allowed only if the database is
+    /// empty, or if it contains its part of the same restore and no group has had a leader yet.
     /// </summary>
-    /// <exception cref="GroupStartException">It is otherwise.</exception>
+    /// <exception cref="GroupStartException">The restore is not allowed.</exception>
     public async Task RefuseSecondRestoreAsync(CancellationToken cancellationToken)
     {
         if (_restore is null || _stored?.Bootstrap is null)
@@ -69,12 +73,11 @@ internal sealed partial class ClusterFounding(
         if (!await database.IsUntouchedAsync(GroupBootstrap.FirstTerm, cancellationToken))
         {
             throw new GroupStartException(
-                $"The database has cluster {new Guid(_known!.ClusterId.Span)} already, which an earlier start has made of these files: "
-                + "start without --restore.");
+                $"The database already contains cluster {new Guid(_known!.ClusterId.Span)}, which an earlier start restored from these files. Start without --restore.");
         }
     }
 
-    /// <summary>Answers another silo that asks about the cluster.</summary>
+    /// <summary>Creates the response to another silo's query about the cluster.</summary>
     public BootstrapAnswer Answer()
     {
         var answer = new BootstrapAnswer
@@ -84,15 +87,18 @@ internal sealed partial class ClusterFounding(
             Restore = _restore,
             TimeUs = time.GetUtcNow().ToUnixTimeMilliseconds() * 1000,
         };
-        // Only what is stored is reported: it must be the same after a restart. Without it nobody founds a cluster.
+        // Report only a storage ID that is already stored, because it must survive a restart. Without it, no silo can
+        // bootstrap the cluster.
         if (_stored is { } stored && ProblemOfFounding is null)
             answer.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
         answer.Silos.AddRange(_silos);
         return answer;
     }
 
-    /// <summary>Waits until the cluster is known and this silo has its part in it.</summary>
-    /// <returns>The cluster's id, and the stored peers; none: this silo has none in it.</returns>
+    /// <summary>Waits until the cluster is known and this silo has stored its initial peers.</summary>
+    /// <returns>
+    /// The cluster ID and the stored peers. The list is empty if this silo has no peers in the cluster.
+    /// </returns>
     public async Task<(Guid ClusterId, IReadOnlyList<StoredPeer> Peers)> SettleAsync(CancellationToken cancellationToken)
     {
         bool isInDoubt = false;
@@ -108,24 +114,27 @@ internal sealed partial class ClusterFounding(
             }
             catch (Exception e) when (DatabaseConnections.IsFault(e))
             {
-                // The write may have been committed all the same: read what is stored again.
+                // The write may have committed despite the error, so reload the stored state.
                 isInDoubt = true;
-                Wait($"The database cannot be used now: {e.Message}");
+                Wait($"The database is unavailable: {e.Message}");
             }
             await Task.Delay(AskAgain, time, cancellationToken);
         }
     }
 
-    /// <summary>Adds a peer, of any group: the first one that is added here makes the database take part in the cluster.</summary>
-    /// <param name="add">Receives what to store together with the peer; null: the database already belongs to the cluster.</param>
+    /// <summary>Adds a peer of any group. Adding the first peer also joins the database to the cluster.</summary>
+    /// <param name="add">
+    /// Stores the peer. Its argument is the cluster data to store with the peer, or <see langword="null"/> if the
+    /// database already belongs to the cluster.
+    /// </param>
     public async Task TakePartAsync(
         Guid clusterId, Func<JoiningCluster?, Task> add, CancellationToken cancellationToken)
     {
-        // Two groups may add their first peers here at the same time.
+        // Two groups can add their first peers to this silo concurrently.
         await _takingPart.WaitAsync(cancellationToken);
         try
         {
-            // As stored, not as remembered: an earlier try may have been written all the same.
+            // Reload the stored state, because an earlier attempt may have committed despite an error.
             await ClaimAsync(cancellationToken);
             await add(_stored is { Bootstrap: null } stored
                 ? new JoiningCluster(clusterId, options.Groups, stored with { Bootstrap = _known!.ToByteArray() })
@@ -153,7 +162,7 @@ internal sealed partial class ClusterFounding(
             return (clusterId, []);
         }
         StoredSilo settled = await _bootstrapper.StorePartAsync(database, stored, bootstrap, own, cancellationToken);
-        // Reported only now that it is durable: the others rely on it.
+        // Publish the bootstrap record only after it is durable, because the other silos rely on it.
         _stored = settled;
         _known = bootstrap;
         if (_isFounder)
@@ -163,8 +172,13 @@ internal sealed partial class ClusterFounding(
         return await ReadAsync(cancellationToken);
     }
 
-    /// <summary>This silo's first peers; empty: it has none, or those of a database that it has no longer.</summary>
-    /// <exception cref="GroupStartException">It is to restore something else than the cluster was made of.</exception>
+    /// <summary>
+    /// Returns this silo's initial peers. The list is empty if the silo has none, or if they were created for a
+    /// database that it no longer has.
+    /// </summary>
+    /// <exception cref="GroupStartException">
+    /// The silo's restore options differ from those that the cluster was created with.
+    /// </exception>
     private IReadOnlyList<NewPeer> PartIn(ClusterBootstrap bootstrap, StoredSilo stored)
     {
         bool isListed = GroupBootstrap.Lists(bootstrap, stored);
@@ -176,13 +190,13 @@ internal sealed partial class ClusterFounding(
     private async Task<(Guid, IReadOnlyList<StoredPeer>)?> ReadAsync(CancellationToken cancellationToken)
     {
         StoredCluster cluster = await database.ReadClusterAsync(cancellationToken)
-            ?? throw new GroupStartException("The database has lost its cluster's row. Restore it, or give this silo an empty database.");
+            ?? throw new GroupStartException("The cluster row is missing from the database. Restore the database, or give this server an empty one.");
         return cluster.Groups == options.Groups
             ? (cluster.ClusterId, cluster.Peers)
             : throw GroupStartException.OtherGroups(cluster.Groups, options.Groups, isStoredHere: true);
     }
 
-    // Rule 21: names would belong to other groups than those that have their state.
+    // Rule 21: with a different group count, names would map to groups that do not have their state.
     private ClusterBootstrap Checked(ClusterBootstrap bootstrap) => GroupBootstrap.GroupsOf(bootstrap) == options.Groups
         ? bootstrap
         : throw GroupStartException.OtherGroups(GroupBootstrap.GroupsOf(bootstrap), options.Groups, isStoredHere: false);

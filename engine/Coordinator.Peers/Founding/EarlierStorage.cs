@@ -2,38 +2,46 @@ using Coordinator.Grains.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// What the files beside a silo know of the storage that peers had here. Invariant: a database that was emptied, or another one
-/// in its place, becomes no new cluster by itself: what was stored may still be there, and holders of its locks at work.
-/// </summary>
+/// <summary>Checks the durability markers for evidence that this silo's peers were stored before.</summary>
+/// <remarks>
+/// Invariant: an emptied or replaced database never becomes a new cluster automatically. The old data may still exist,
+/// and its lock holders may still be running.
+/// </remarks>
 internal static class EarlierStorage
 {
     public const string WayOut =
-        "Correct the connection string, or bring the old database back. If this one is meant, start once with Coordinator:TrustStorage = true.";
+        "Correct the connection string, or restore the previous database. To use this database anyway, start once with Coordinator:TrustStorage = true.";
 
-    /// <summary>Why no new cluster is founded here; null: nothing speaks against it, or the operator wants it.</summary>
+    /// <summary>
+    /// Returns the reason why a new cluster must not be bootstrapped here, or <see langword="null"/> if there is none
+    /// or the operator has overridden the check.
+    /// </summary>
     public static string? ProblemOfFounding(WitnessOptions witness, bool restores) => !restores && Find(witness).Count > 0
-        ? $"The database is empty, and {witness.Folder} knows that this silo's peers were stored before: the database was emptied, or is not the "
-            + $"one that they were stored in. {WayOut} A backup is restored with --restore."
+        ? $"The database is empty, but the durability markers in {witness.Folder} show that this server's peers were stored before. The database was emptied or is the wrong one. {WayOut} To restore a backup, use --restore."
         : null;
 
-    /// <summary>The same where the witnesses are rows beside the grain directory, and each peer has a database.</summary>
+    /// <summary>
+    /// Performs the check of <see cref="ProblemOfFounding"/> when each peer has its own database and the durability
+    /// markers are rows in the grain directory's database.
+    /// </summary>
     public static async Task<string?> ProblemOfFoundingAsync(WitnessOptions witness, bool restores, CancellationToken cancellationToken) =>
         !restores && !witness.TrustStorage && witness.KnowPromisesAsync is { } know && await know(cancellationToken)
-            ? "The databases are empty, and the one of the grain directory knows that peers were stored before: they were emptied, or are not "
-                + $"those that the peers were stored in. {WayOut} A backup is restored with --restore."
+            ? $"The databases are empty, but the grain directory's database shows that peers were stored before. The databases were emptied or are the wrong ones. {WayOut} To restore a backup, use --restore."
             : null;
 
-    /// <summary>Why an embedded host doesn't run a cluster that it finds; null: it has run it before, or nothing is known.</summary>
+    /// <summary>
+    /// Returns the reason why an embedded host must not run the stored cluster, or <see langword="null"/> if the host
+    /// has run it before or has no durability markers.
+    /// </summary>
     public static string? ProblemOf(StoredCluster stored, WitnessOptions witness)
     {
         IReadOnlyList<Guid> earlier = Find(witness);
         return earlier.Count == 0 || stored.Peers.Any(peer => File.Exists(WitnessFile.PathOf(witness.Folder!, peer.StorageId)))
             ? null
-            : $"The database holds cluster {stored.ClusterId}, and {witness.Folder} knows only peers of another one. {WayOut}";
+            : $"The database contains cluster {stored.ClusterId}, but the durability markers in {witness.Folder} belong to a different cluster. {WayOut}";
     }
 
-    /// <summary>The storage of peers that have voted or acknowledged something.</summary>
+    /// <summary>Returns the storage IDs of the peers that have voted or acknowledged an entry.</summary>
     private static IReadOnlyList<Guid> Find(WitnessOptions witness) =>
         witness.TrustStorage || witness.Folder is null || !Directory.Exists(witness.Folder)
             ? []
@@ -45,7 +53,7 @@ internal static class EarlierStorage
     {
         try
         {
-            // One that has not is of a founding that was cut short, of which nobody else has heard.
+            // A marker without any write comes from an interrupted bootstrap that no other peer has seen.
             return new WitnessFile(folder, storage).Read() is { } known && (known.Mark.WriteSeq > 0 || known.Verdict is not null);
         }
         catch (CorruptRowException)

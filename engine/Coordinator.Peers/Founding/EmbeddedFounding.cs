@@ -4,14 +4,15 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// How the embedded host gets its peers: at the first start one transaction makes those of all groups in its one database
-/// (rule 1).
+/// Creates or loads the peers of the embedded host. On the first start, one transaction creates the peers of all groups
+/// in the host's database (rule 1).
 /// </summary>
 internal static class EmbeddedFounding
 {
+    /// <summary>Reads the stored cluster, or bootstraps a new one if the database is empty.</summary>
     /// <exception cref="GroupStartException">
-    /// The database is a cluster's silo's, or has another number of groups, or has one where one is to be restored; or it is not
-    /// the one that the peers here were stored in.
+    /// The database belongs to a silo of the cluster host, has a different number of groups, is not empty although a
+    /// restore was requested, or is not the database in which this host's peers were stored.
     /// </exception>
     public static async Task<StoredCluster> ReadOrBootstrapAsync(
         SiloGroupOptions options, PeerDatabase database, ILogger log, CancellationToken cancellationToken)
@@ -19,19 +20,19 @@ internal static class EmbeddedFounding
         if (await database.ReadSiloAsync(cancellationToken) is { } silo)
         {
             throw new GroupStartException(
-                $"The database is that of silo {silo.SiloId} of a cluster: start it with Coordinator:Host = Cluster.");
+                $"The database belongs to server {silo.SiloId} of a multi-server cluster. Start that server with Coordinator:Host = Cluster.");
         }
         if (await database.ReadClusterAsync(cancellationToken) is { } stored)
         {
             if (options.Restore is not null)
             {
                 throw new GroupStartException(
-                    $"The database has cluster {stored.ClusterId} already: a snapshot is restored into an empty one. "
-                    + "If that cluster is what an earlier start has restored, start without --restore.");
+                    $"The database already contains cluster {stored.ClusterId}, but a restore requires an empty database. If an earlier start restored that cluster, start without --restore.");
             }
             if (stored.Groups != options.Groups)
                 throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
-            // A peer that was renewed elsewhere has storage of which this machine has never heard.
+            // A peer that recovered from data loss on another machine has a storage ID that this machine has never
+            // seen.
             string? problem = options.Witness.Renews
                 ? KnownCluster.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
                 : EarlierStorage.ProblemOf(stored, options.Witness);
@@ -45,10 +46,11 @@ internal static class EmbeddedFounding
         }
         if (EarlierStorage.ProblemOfFounding(options.Witness, restores: options.Restore is not null) is { } emptied)
             throw new GroupStartException(emptied);
-        // The next start has to know the cluster as this silo's, also if this one ends before a peer has run.
+        // Create the durability markers first. The next start must recognize the cluster even if this process exits
+        // before any peer has run.
         await new Bootstrapper(options.Groups, options.State, options.Restore, options.Witness, log).CreateSharedAsync(
             database, _ => GroupBootstrap.LocationsIn(options.SiloId, options.Peers), prepareMarkers: true, cancellationToken);
         return await database.ReadClusterAsync(cancellationToken)
-            ?? throw new GroupStartException("The cluster that was just bootstrapped is not there.");
+            ?? throw new GroupStartException("The cluster was not found in the database immediately after it was bootstrapped.");
     }
 }

@@ -12,12 +12,12 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Makes the first state of each group (rule 1): all its peers begin with the same snapshot, which lists each peer id with
-/// the random id of its storage.
+/// Creates the initial state of each group (rule 1). All peers of a group start from the same snapshot, which lists
+/// each peer ID with its random storage ID.
 /// </summary>
 internal static class GroupBootstrap
 {
-    /// <summary>The term before any election.</summary>
+    /// <summary>The term before the first election.</summary>
     public static readonly Term FirstTerm = new(1);
 
     /// <param name="locationsOf">Returns the silos and storage ids of a group's peers.</param>
@@ -40,13 +40,15 @@ internal static class GroupBootstrap
         return [.. Enumerable.Range(0, count).Select(_ => (siloId, RandomId()))];
     }
 
-    /// <summary>A group's peer 1, 2 and so on, one in each silo.</summary>
+    /// <summary>
+    /// Returns the silo and storage ID of each peer of a group, in peer ID order, with one peer per silo.
+    /// </summary>
     public static (string Silo, Guid StorageId)[] LocationsOf(IReadOnlyList<(string Silo, Guid StorageId)> silos, int group) =>
         [.. silos.Select(silo => (silo.Silo, StorageIdOf(silo.StorageId, group)))];
 
     /// <summary>
-    /// The storage id of a silo's first peer in a group, derived from the silo's own. As random as that one: an emptied
-    /// database has other ids in all groups.
+    /// Derives the storage ID of a silo's initial peer in a group from the silo's random storage ID. An emptied
+    /// database therefore gets new IDs in all groups.
     /// </summary>
     public static Guid StorageIdOf(Guid silo, int group)
     {
@@ -58,9 +60,10 @@ internal static class GroupBootstrap
         return new Guid(SHA256.HashData(made).AsSpan(0, 16));
     }
 
-    /// <param name="locations">Of peers 1, 2 and so on.</param>
-    /// <param name="index">Of the first state.</param>
-    /// <param name="make">The first state.</param>
+    /// <summary>Creates the initial peers of one group.</summary>
+    /// <param name="locations">The silo and storage ID of each peer, in peer ID order.</param>
+    /// <param name="index">The log index of the initial state.</param>
+    /// <param name="make">Creates the initial state.</param>
     public static NewPeer[] PeersOf(
         Guid clusterId, int group, IReadOnlyList<(string Silo, Guid StorageId)> locations, long index,
         Func<GroupMembership, CoordinationState> make)
@@ -82,7 +85,7 @@ internal static class GroupBootstrap
             FirstTerm, snapshot.WrittenMemory))];
     }
 
-    /// <summary>Whether the group is as it was founded, and has never had a leader.</summary>
+    /// <summary>Returns whether the group is still in its initial state and has never had a leader.</summary>
     public static bool IsUntouched(Term term, long lastIndex, long snapshotIndex) =>
         term == FirstTerm && lastIndex == snapshotIndex;
 
@@ -104,14 +107,19 @@ internal static class GroupBootstrap
     public static int GroupsOf(ClusterBootstrap bootstrap) =>
         bootstrap.Restore is { } restore ? restore.Files.Count : bootstrap.Further.Count + 1;
 
-    /// <summary>Whether the silo got peers at the founding, and this database is the one that they were made for.</summary>
+    /// <summary>
+    /// Returns whether the bootstrap assigned peers to the silo and those peers were created for its current database.
+    /// </summary>
     public static bool Lists(ClusterBootstrap bootstrap, StoredSilo silo) => bootstrap.Restore is not null
         ? RestoredBootstrap.Lists(bootstrap, silo)
         : PeersOf(bootstrap, silo.SiloId) is { Count: > 0 } peers
             && peers.All(peer => peer.StorageId == StorageIdOf(silo.StorageId, peer.Key.Group));
 
-    /// <summary>The silo's part in a group, over the storage id that it was founded with; null: it has none.</summary>
-    /// <remarks>Of a cluster that was restored <see cref="RestoredBootstrap"/> makes it.</remarks>
+    /// <summary>
+    /// Returns the silo's initial peer in a group with its original storage ID, or <see langword="null"/> if the silo
+    /// has none.
+    /// </summary>
+    /// <remarks>For a restored cluster, use <see cref="RestoredBootstrap"/> instead.</remarks>
     public static NewPeer? PeerOf(ClusterBootstrap bootstrap, int group, string silo)
     {
         Term term = new(bootstrap.Term);
@@ -123,26 +131,33 @@ internal static class GroupBootstrap
             .FirstOrDefault();
     }
 
-    /// <summary>The silo's part in all groups; empty: it has none.</summary>
+    /// <summary>Returns the silo's initial peers in all groups, if it has any.</summary>
     public static IReadOnlyList<NewPeer> PeersOf(ClusterBootstrap bootstrap, string silo) =>
         [.. Enumerable.Range(0, GroupsOf(bootstrap)).Select(group => PeerOf(bootstrap, group, silo)).OfType<NewPeer>()];
 
-    /// <summary>Which peers a silo has in the beginning, whatever has become of its database; empty: none.</summary>
+    /// <summary>
+    /// Returns the keys of the silo's initial peers, even if its database has since been emptied or replaced.
+    /// </summary>
     public static IReadOnlyList<PeerKey> FirstPeersOf(ClusterBootstrap bootstrap, string silo) => bootstrap.Restore is null
         ? [.. PeersOf(bootstrap, silo).Select(peer => peer.Key)]
         : RestoredBootstrap.FirstPeersOf(bootstrap, silo);
 
-    /// <summary>The part of a silo that is listed, a peer of each group.</summary>
-    /// <param name="restore">The same as the founder's; of use where the cluster is made of it.</param>
-    /// <exception cref="GroupStartException">Another state comes of it here.</exception>
+    /// <summary>Returns the initial peers, one per group, of a silo that the bootstrap record lists.</summary>
+    /// <param name="restore">
+    /// The restore options, which must match those of the bootstrapping silo. Used only for a restored cluster.
+    /// </param>
+    /// <exception cref="GroupStartException">
+    /// The restored state differs from that of the bootstrapping silo.
+    /// </exception>
     public static IReadOnlyList<NewPeer> PartOf(ClusterBootstrap bootstrap, StoredSilo silo, ClusterRestore? restore) =>
         bootstrap.Restore is null ? PeersOf(bootstrap, silo.SiloId) : RestoredBootstrap.PeersOf(bootstrap, silo, restore!);
 
     public static Guid RandomId() => new(RandomNumberGenerator.GetBytes(16));
 
     /// <summary>
-    /// Log and revision begin at the time in microseconds: a database that was deleted and made anew must not give out a
-    /// fencing token or a revision a second time (rule 19). So of all clocks that are known the one that is ahead counts.
+    /// Returns the initial log index and revision, which is the time in microseconds. A database that was deleted and
+    /// recreated must not reissue a fencing token or revision (rule 19), so callers pass the latest time of all known
+    /// clocks.
     /// </summary>
     private static long StartAt(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 

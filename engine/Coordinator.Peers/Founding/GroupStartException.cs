@@ -1,11 +1,14 @@
 namespace Coordinator.Grains;
 
-/// <summary>The groups cannot start on what is stored.</summary>
+/// <summary>The exception that is thrown when the groups cannot start from the stored data.</summary>
 public sealed class GroupStartException(string message) : Exception(message)
 {
-    /// <param name="isStoredHere">Or else other silos have founded it.</param>
+    /// <summary>Creates the exception for a mismatch in the number of groups.</summary>
+    /// <param name="isStoredHere">
+    /// <see langword="true"/> if the count comes from this silo's database, or <see langword="false"/> if other silos
+    /// reported it.
+    /// </param>
     internal static GroupStartException OtherGroups(int stored, int wanted, bool isStoredHere) => new(
-        $"The cluster was founded with {stored} groups, and Coordinator:Groups is {wanted}: which group a name belongs to hangs "
-        + $"on their number, which never changes. Set Coordinator:Groups to {stored}"
+        $"The cluster was created with {stored} groups, but Coordinator:Groups is {wanted}. The number of groups cannot change, because it determines the group of each name. Set Coordinator:Groups to {stored}"
         + (isStoredHere ? ", or start with an empty database." : "."));
 }

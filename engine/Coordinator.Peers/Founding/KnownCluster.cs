@@ -1,18 +1,24 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The cluster that silos of this machine ran last, in a file beside those that remember the peers' storage. Invariant: a database that was
-/// emptied, and in which another machine has founded a new cluster since, is taken for the old one by nobody who remembers that.
+/// Records the ID of the cluster that last ran on this machine, in a file next to the durability markers.
 /// </summary>
+/// <remarks>
+/// Invariant: if the database was emptied and another machine bootstrapped a new cluster in it, a machine that has this
+/// file never mistakes the new cluster for the old one.
+/// </remarks>
 internal static class KnownCluster
 {
     private const string FileName = "cluster.id";
 
-    /// <summary>Why the cluster in the database isn't run here; null: it is the same, nothing is known, or an operator wants it.</summary>
-    /// <param name="isRestored">It was made of snapshot files, which somebody has chosen.</param>
+    /// <summary>
+    /// Returns the reason why the stored cluster must not run here, or <see langword="null"/> if it is the recorded
+    /// cluster, none is recorded, or the operator has overridden the check.
+    /// </summary>
+    /// <param name="isRestored">Whether an operator restored the cluster from snapshot files.</param>
     public static string? Problem(WitnessOptions witness, Guid stored, bool isRestored) =>
         !witness.TrustStorage && !isRestored && witness.Folder is { } folder && Read(folder) is { } known && known != stored
-            ? $"The database holds cluster {stored}, and {folder} knows that cluster {known} was there before. {EarlierStorage.WayOut}"
+            ? $"The database contains cluster {stored}, but {folder} shows that it previously contained cluster {known}. {EarlierStorage.WayOut}"
             : null;
 
     public static void Remember(WitnessOptions witness, Guid clusterId)
@@ -25,7 +31,7 @@ internal static class KnownCluster
         File.Move(next, Path.Combine(folder, FileName), overwrite: true);
     }
 
-    /// <summary>Null: nothing is known, or the file is no good.</summary>
+    /// <summary>Returns the recorded cluster ID, or <see langword="null"/> if the file is missing or invalid.</summary>
     private static Guid? Read(string folder)
     {
         string file = Path.Combine(folder, FileName);

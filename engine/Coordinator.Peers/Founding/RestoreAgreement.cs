@@ -3,50 +3,57 @@ using Coordinator.Contracts;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// What a silo is told to restore, beside what another silo or a cluster says. Invariant: a silo takes part only in what its
-/// own operator has asked for; what differs is said in so many words.
+/// Compares a silo's restore options with those of another silo or of an existing cluster, and describes any
+/// difference.
 /// </summary>
+/// <remarks>Invariant: a silo takes part only in the restore that its own operator requested.</remarks>
 internal static class RestoreAgreement
 {
-    /// <summary>Why these two found nothing together; null: they do.</summary>
+    /// <summary>
+    /// Returns the reason why two silos cannot bootstrap a cluster together, or <see langword="null"/> if their restore
+    /// options match.
+    /// </summary>
     public static string? Between(string silo, RestoreOrder? theirs, RestoreOrder? own) =>
         Difference(theirs, own) is { } differs
-            ? $"Silo {silo} is to restore {differs.Theirs}, this one {differs.Own}: start all silos with the same snapshot files, "
-                + "--floor and --hold-back, or all without."
+            ? $"Server {silo} is set to restore {differs.Theirs}, but this server is set to restore {differs.Own}. Start all servers with the same snapshot files, --floor and --hold-back, or start all of them without these options."
             : null;
 
-    /// <summary>Why a silo cannot take part in a cluster that exists; null: it can.</summary>
-    /// <param name="isListed">It is to make its own first peers; otherwise it goes on without, and needs no file for it.</param>
+    /// <summary>
+    /// Returns the reason why a silo cannot join an existing cluster, or <see langword="null"/> if it can.
+    /// </summary>
+    /// <param name="isListed">
+    /// Whether the silo must create its own initial peers. If not, it runs without peers and needs no snapshot files.
+    /// </param>
     public static string? With(ClusterBootstrap cluster, RestoreOrder? own, bool isListed)
     {
         var id = new Guid(cluster.ClusterId.Span);
         if (own is null)
         {
             return cluster.Restore is { } restore && isListed
-                ? $"Cluster {id} is being made of snapshot files, {Describe(restore)}, and this silo has yet to make its part of the same: "
-                    + "start it with --restore and them, and the same --floor and --hold-back as the others."
+                ? $"Cluster {id} is being restored from snapshot files ({Describe(restore)}), and this server has not restored its part yet. Start it with --restore and the same files, --floor and --hold-back as the other servers."
                 : null;
         }
         return Difference(cluster.Restore, own) is { } differs
-            ? $"There is cluster {id} already, which has restored {differs.Theirs}, and this silo is to restore {differs.Own}. A "
-                + "snapshot is restored into empty databases, on all silos alike. If that cluster is what an earlier start has made, start "
-                + "without --restore."
+            ? $"Cluster {id} already exists and restored {differs.Theirs}, but this server is set to restore {differs.Own}. A restore requires empty databases and the same options on all servers. If an earlier start created that cluster, start without --restore."
             : null;
     }
 
-    /// <summary>What a silo without the files waits for: others have to finish what was begun.</summary>
-    /// <param name="databases">Those that have no peers yet.</param>
+    /// <summary>
+    /// Returns the message of a silo that has no snapshot files and waits for another silo to finish the restore.
+    /// </summary>
+    /// <param name="databases">The databases that have no peers yet.</param>
     public static string Lacking(ClusterBootstrap cluster, IEnumerable<string> databases) =>
-        $"Cluster {new Guid(cluster.ClusterId.Span)} is being made of snapshot files, {Describe(cluster.Restore)}, and has no peers yet in "
-        + $"{string.Join(", ", databases)}: this silo waits for one that is started with --restore and them, and the same --floor and "
-        + "--hold-back as the first.";
+        $"Cluster {new Guid(cluster.ClusterId.Span)} is being restored from snapshot files ({Describe(cluster.Restore)}) and has no peers yet in {string.Join(", ", databases)}. Waiting for a server that is started with --restore and the same files, --floor and --hold-back as the first server.";
 
-    /// <summary>In the words in which they differ; null: they are the same.</summary>
+    /// <summary>
+    /// Describes the first difference between two sets of restore options, or returns <see langword="null"/> if they
+    /// are equal.
+    /// </summary>
     private static (string Theirs, string Own)? Difference(RestoreOrder? theirs, RestoreOrder? own)
     {
         if (theirs is null || own is null)
             return theirs == own ? null : (Describe(theirs), Describe(own));
-        // The number of groups is compared before.
+        // The caller has already compared the number of groups.
         for (int group = 0; group < Math.Min(theirs.Files.Count, own.Files.Count); group++)
         {
             if (!theirs.Files[group].Equals(own.Files[group]))
@@ -59,7 +66,7 @@ internal static class RestoreAgreement
 
     private static string Describe(RestoreOrder? order, int group = 0) => order is null
         ? "nothing"
-        : $"group {group} of the file with sha256 {Convert.ToHexStringLower(order.Files[group].Span)}";
+        : $"group {group} from the file with sha256 {Convert.ToHexStringLower(order.Files[group].Span)}";
 
     private static string HeldBack(RestoreOrder order) => $"with --hold-back {TimeSpan.FromMicroseconds(order.HoldBackUs)}";
 }

@@ -9,10 +9,13 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The founding of a cluster that is made of snapshot files. The founder alone decides what could differ: cluster, storage
-/// ids, where log and revision begin, for how long nothing is granted. Invariant: what a silo makes of its own files is byte
-/// for byte what the founder has made of its own, or it makes nothing (rule 9).
+/// Bootstraps a cluster from snapshot files. The bootstrapping silo alone chooses the values that could differ between
+/// silos, which are the cluster ID, the storage IDs, the initial index and revision, and the grace period.
 /// </summary>
+/// <remarks>
+/// Invariant: a silo creates its peers only if its initial state is byte-for-byte identical to that of the
+/// bootstrapping silo (rule 9).
+/// </remarks>
 internal static class RestoredBootstrap
 {
     public static RestoreOrder? OrderOf(ClusterRestore? restore)
@@ -24,8 +27,8 @@ internal static class RestoredBootstrap
         return order;
     }
 
-    /// <summary>The founder's decision, made once.</summary>
-    /// <param name="silos">With the storage id that each has reported.</param>
+    /// <summary>Creates the bootstrap record. Only the bootstrapping silo calls this method, once.</summary>
+    /// <param name="silos">The silos with the storage IDs that they reported.</param>
     public static ClusterBootstrap Create(
         ClusterRestore restore, IReadOnlyList<(string Silo, Guid StorageId)> silos, DateTimeOffset now)
     {
@@ -45,18 +48,22 @@ internal static class RestoredBootstrap
         return bootstrap;
     }
 
-    /// <summary>Whether the silo has a part in it that is for this database, and no other one.</summary>
+    /// <summary>
+    /// Returns whether the bootstrap record lists the silo with the storage ID of its current database.
+    /// </summary>
     public static bool Lists(ClusterBootstrap bootstrap, StoredSilo silo) => SilosOf(bootstrap).Contains((silo.SiloId, silo.StorageId));
 
-    /// <summary>In the order of their groups; empty: it has none.</summary>
+    /// <summary>Returns the keys of the silo's initial peers in group order, if it has any.</summary>
     public static IReadOnlyList<PeerKey> FirstPeersOf(ClusterBootstrap bootstrap, string silo) =>
         SilosOf(bootstrap).Select(one => one.Silo).ToList().IndexOf(silo) is int location and >= 0
             ? [.. Enumerable.Range(0, bootstrap.States.Count).Select(group => new PeerKey(group, new PeerId(location + 1)))]
             : [];
 
-    /// <summary>The part of a silo that is listed: a peer of each group.</summary>
-    /// <param name="restore">The same as the founder's.</param>
-    /// <exception cref="GroupStartException">Another state comes of it here.</exception>
+    /// <summary>Returns the initial peers, one per group, of a silo that the bootstrap record lists.</summary>
+    /// <param name="restore">The restore options, which must match those of the bootstrapping silo.</param>
+    /// <exception cref="GroupStartException">
+    /// The restored state differs from that of the bootstrapping silo.
+    /// </exception>
     public static IReadOnlyList<NewPeer> PeersOf(ClusterBootstrap bootstrap, StoredSilo silo, ClusterRestore restore) =>
         [.. bootstrap.States.Select((state, group) =>
         {
@@ -65,8 +72,7 @@ internal static class RestoredBootstrap
             return HashOf(own).Equals(state)
                 ? own
                 : throw new GroupStartException(
-                    $"This program makes another first state of group {group}'s snapshot file than the cluster's founder has: "
-                    + "it would differ from the others. Start the same version of the program on all silos.");
+                    $"Restoring the snapshot file of group {group} produced a different initial state than on the server that bootstrapped the cluster. Run the same Coordinator version on all servers.");
         })];
 
     private static NewPeer[] PeersOf(ClusterBootstrap bootstrap, int group, ClusterRestore restore) => GroupBootstrap.PeersOf(

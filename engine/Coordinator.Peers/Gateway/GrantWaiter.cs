@@ -3,29 +3,37 @@ using Coordinator.Contracts;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Waits until an acquire is granted, and ends the wait in the log when its time is over or its caller has left (rule 16).
-/// Invariants: a caller hears "not acquired" only after the log has cancelled the wait; an acquire that nobody can ask for
-/// again leaves neither a wait nor a holding behind.
+/// Waits for an acquire to be granted, and cancels the wait in the log when it times out or the caller disconnects
+/// (rule 16).
 /// </summary>
-/// <param name="propose">Proposes a command to the leader, wherever that is.</param>
-/// <param name="runInBackground">Takes work that outlives its request.</param>
-/// <param name="decisionTimeout">How long a caller whose time is over still waits for a quorum to decide.</param>
-/// <param name="stopping">Cancelled when the gateway stops.</param>
+/// <remarks>
+/// Invariants: a caller receives "not acquired" only after the log has canceled the wait. An abandoned acquire that
+/// cannot be retried leaves no wait or grant behind.
+/// </remarks>
+/// <param name="propose">Proposes a command to the local or remote leader.</param>
+/// <param name="runInBackground">Tracks work that outlives its request.</param>
+/// <param name="decisionTimeout">
+/// How long to wait for a quorum's decision after the caller's wait has timed out.
+/// </param>
+/// <param name="stopping">Canceled when the gateway stops.</param>
 internal sealed class GrantWaiter(
     int group, Func<Command, CancellationToken, Task<CommandAnswer>> propose, Action<Task> runInBackground,
     TimeSpan decisionTimeout, TimeProvider time, CancellationToken stopping)
 {
     private static readonly TimeSpan CancelRetry = TimeSpan.FromMilliseconds(200);
 
-    /// <param name="acquire">Already submitted.</param>
-    /// <param name="leader">The peer that has it, and is told when nobody waits any more; null: nobody is told.</param>
-    /// <param name="startedAt">When the request arrived: the wait counts from then on.</param>
+    /// <summary>Waits for the outcome of an acquire.</summary>
+    /// <param name="acquire">The command, which has already been submitted.</param>
+    /// <param name="leader">
+    /// The peer to notify when the caller stops waiting, or <see langword="null"/> to notify none.
+    /// </param>
+    /// <param name="startedAt">The timestamp at which the request arrived. The wait time is measured from it.</param>
     public async Task<CommandAnswer> WaitAsync(
         Command acquire, CommandFuture future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
     {
         CommandAnswer answer = await AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
-        // The replica has stopped, or was brought up to date by a snapshot, while the wait is in the log. Without a request
-        // id nobody could ask for it again, so it is withdrawn.
+        // The replica stopped or installed a snapshot while the wait was in the log. Without a request ID the caller
+        // cannot resume the wait, so cancel it.
         if (acquire.RequestId == 0 && IsLostWait(answer, future))
             runInBackground(AbandonAsync(acquire, future));
         return answer;
@@ -36,7 +44,8 @@ internal sealed class GrantWaiter(
     {
         try
         {
-            // The replica answers it only when it is decided, so that it can be undone. Its caller is told in time all the same.
+            // The replica completes the future only when the outcome is known, so that the acquire can be undone. The
+            // caller must still get a timely response.
             if (acquire.RequestId == 0 && !await IsKnownInTimeAsync(future, abandoned))
             {
                 runInBackground(AbandonAsync(acquire, future));
@@ -65,7 +74,8 @@ internal sealed class GrantWaiter(
         }
     }
 
-    /// <returns>False: it is neither decided nor known to wait in the log, and that has taken too long.</returns>
+    /// <summary>Waits until the acquire is decided or queued in the log.</summary>
+    /// <returns><see langword="false"/> if neither happens within the decision timeout.</returns>
     private async Task<bool> IsKnownInTimeAsync(CommandFuture future, CancellationToken abandoned)
     {
         try
@@ -79,7 +89,7 @@ internal sealed class GrantWaiter(
         }
     }
 
-    /// <summary>Nobody waits for this acquire, and nobody could ask for it again: it must leave nothing behind.</summary>
+    /// <summary>Cancels an abandoned acquire that cannot be retried, and releases its grant if there is one.</summary>
     private async Task AbandonAsync(Command acquire, CommandFuture future)
     {
         try
@@ -90,15 +100,17 @@ internal sealed class GrantWaiter(
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // The silo stops: the end of the session releases it.
+            // The silo is stopping. The grant is released when its session ends.
         }
     }
 
-    /// <summary>Cancels the wait, and returns once the log has decided whether that or a grant came first.</summary>
+    /// <summary>
+    /// Cancels the wait, and returns once the log has decided whether the cancellation or a grant came first.
+    /// </summary>
     private async Task<CommandAnswer> EndWaitAsync(
         Command acquire, CommandFuture future, bool releaseIfGranted, CancellationToken abandoned)
     {
-        // Decided, or known to wait: only then does a log index name this acquire and no other.
+        // A log index identifies this acquire only after it is decided or queued.
         await Task.WhenAny(future.Answer, future.Queued).WaitAsync(abandoned);
         if (future.Answer.IsCompleted && !IsLostWait(await future.Answer, future))
             return await future.Answer;
@@ -122,11 +134,14 @@ internal sealed class GrantWaiter(
         }
     }
 
-    /// <summary>The replica that had the wait no longer knows what becomes of it.</summary>
+    /// <summary>Returns whether the replica that queued the wait has lost track of its outcome.</summary>
     private static bool IsLostWait(CommandAnswer answer, CommandFuture future) =>
         answer.Result.Error == ErrorCode.OutcomeUnknown && future.Answer.IsCompleted && future.Queued.IsCompleted;
 
-    /// <summary>As <see cref="EndWaitAsync"/>, but if no quorum decides in time the caller is told so.</summary>
+    /// <summary>
+    /// Calls <see cref="EndWaitAsync"/>, and reports an unknown outcome if no quorum decides within the decision
+    /// timeout.
+    /// </summary>
     private async Task<CommandAnswer> EndWaitInTimeAsync(Command acquire, CommandFuture future, CancellationToken abandoned)
     {
         using var timeout = new CancellationTokenSource(decisionTimeout, time);
@@ -147,7 +162,7 @@ internal sealed class GrantWaiter(
     {
         Position = position,
         Result = new CommandResult { Error = ErrorCode.OutcomeUnknown },
-        Message = "No quorum has decided in time whether the lock is granted.",
+        Message = "The outcome of the acquire is unknown because no quorum decided it in time.",
     };
 
     private static async Task<CommandAnswer> DecidedAsync(
@@ -160,7 +175,8 @@ internal sealed class GrantWaiter(
             case Outcome.Cancelled:
                 return NotAcquired(acquire, cancelled);
             default:
-                // Neither a wait nor a holding: the acquire ended before the cancel, and its own answer says how.
+                // The cancel found no wait and no grant. The acquire ended earlier, and its own response has the
+                // outcome.
                 return await future.Answer.WaitAsync(abandoned);
         }
     }
@@ -177,25 +193,29 @@ internal sealed class GrantWaiter(
         var back = new Command { SessionId = acquire.SessionId, Caller = acquire.Caller, Identity = acquire.Identity };
         if (granted.Holds > 0)
         {
-            // A reentrant acquire has no claim of its own, so it is released by the token.
+            // A reentrant acquire has no claim of its own, so release it by its token.
             back.ReleaseLock = new ReleaseLock
             {
                 Kind = acquire.AcquireLock.Kind,
                 Name = acquire.AcquireLock.Name,
                 Token = granted.Token,
             };
-            // Only once: repeated, it might release another hold too (rule 15). If it is lost, the session's end releases this one.
+            // Do not retry, because a duplicate could release another hold (rule 15). If the command is lost, the hold
+            // is released when the session ends.
             await propose(back, stopping);
             return;
         }
-        // All that this request was granted. An immediate grant has the request's own index for its token. May be repeated.
+        // Release everything that this request was granted, which is safe to retry. The token of an immediate grant is
+        // the request's own log index.
         long entryIndex = future.Queued.IsCompletedSuccessfully ? await future.Queued : granted.Token;
         back.CancelWait = new CancelWait { EntryIndex = entryIndex, ReleaseIfGranted = true };
         while (!IsDecided((await propose(back, stopping)).Result.Error))
             await Task.Delay(CancelRetry, time, stopping);
     }
 
-    /// <summary>The log has said yes or no; anything else may be asked again.</summary>
+    /// <summary>
+    /// Returns whether the code is a final outcome from the log. After any other code, the command can be retried.
+    /// </summary>
     private static bool IsDecided(ErrorCode code) => code is not (
         ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded
         or ErrorCode.StorageUnavailable or ErrorCode.Stopping or ErrorCode.Quarantined);

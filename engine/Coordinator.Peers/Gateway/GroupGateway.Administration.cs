@@ -6,9 +6,12 @@ public partial class GroupGateway
 {
     private volatile Func<ClusterRequest, CancellationToken, Task<ClusterAnswer>>? _administrate;
 
-    /// <summary>Describes or changes the peers of the group; never an exception for what is refused.</summary>
+    /// <summary>
+    /// Describes or changes the group's membership. A rejection is returned in the response and is never thrown.
+    /// </summary>
     /// <param name="abandoned">
-    /// The caller no longer waits: <see cref="OperationCanceledException"/>. What was begun is finished, or tidied up.
+    /// Cancels the caller's wait with an <see cref="OperationCanceledException"/>. A change in progress is still
+    /// completed or cleaned up.
     /// </param>
     public virtual Task<ClusterAnswer> AdministerAsync(ClusterRequest request, CancellationToken abandoned)
     {
@@ -26,10 +29,10 @@ public partial class GroupGateway
             return new ClusterAnswer
             {
                 Error = ErrorCode.InvalidRequest,
-                Message = $"There is no group {request.Group}; there is group {_group}.",
+                Message = $"The request is for group {request.Group}, but this gateway serves group {_group}.",
             };
         }
-        // Any silo with a peer can describe the group; only the leader's silo changes it.
+        // Any silo with a peer can describe the group, but only the leader's silo can change it.
         if (_others is null || (request.RequestCase == ClusterRequest.RequestOneofCase.Describe && _peers.Count > 0))
             return await AdministerHereAsync(request, abandoned);
         ServingPeer? leader;
@@ -42,7 +45,8 @@ public partial class GroupGateway
                 : await AdministerHereAsync(request, abandoned);
         }
         while (!origin.IsForwarded && await IsForAnotherAsync(leader, answer.Error, LocateLeader, abandoned));
-        // As for a command: that nobody leads here says nothing of the quorum, and the silo that has asked looks on.
+        // As for commands, having no local leader does not mean that there is no quorum. The forwarding silo keeps
+        // looking for the leader.
         return origin.IsForwarded && leader is null && answer.Error == ErrorCode.NoQuorum ? PeerAdministrator.Refused(ErrorCode.NotLeader) : answer;
     }
 
@@ -53,7 +57,7 @@ public partial class GroupGateway
             : new ClusterAnswer { Error = NoLeaderCode, Message = ErrorText.Of(NoLeaderCode) };
     }
 
-    /// <summary>Ends when another peer leads, or may; or after <paramref name="longest"/>.</summary>
+    /// <summary>Waits until the leader may have changed or <paramref name="longest"/> has elapsed.</summary>
     internal async Task WaitForChangeAsync(Func<bool> isThere, TimeSpan longest, CancellationToken cancellationToken)
     {
         TaskCompletionSource changed = _changed;
@@ -65,7 +69,7 @@ public partial class GroupGateway
         }
         catch (TimeoutException)
         {
-            // The caller checks the present state itself.
+            // The caller checks the current state itself.
         }
     }
 }

@@ -2,11 +2,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Grains;
 
-/// <summary>Proposes commands to the leader. An acquire is answered when its wait ends (rule 16).</summary>
+/// <summary>Proposes commands to the leader. The response to an acquire is sent when its wait ends (rule 16).</summary>
 public partial class GroupGateway
 {
-    private const string OverloadedText = "Too many requests wait here; try again.";
-    private const string NoLeaderText = "The group has no leader now; nothing was proposed.";
+    private const string OverloadedText = "The server has too many pending requests. Try again later.";
+    private const string NoLeaderText = "The group currently has no leader. The request was not executed.";
 
     private readonly GrantWaiter _grants;
 
@@ -14,7 +14,7 @@ public partial class GroupGateway
 
     private ErrorCode FullCode => _stopping.IsCancellationRequested ? ErrorCode.Stopping : ErrorCode.Overloaded;
 
-    /// <summary>Only on a leader in this process; otherwise refused.</summary>
+    /// <summary>Executes a command if the leader is in this process, and rejects it otherwise.</summary>
     internal Task<CommandAnswer> ExecuteHereAsync(Command command, CancellationToken abandoned) =>
         ExecuteAsync(command, new RequestOrigin(_time.GetTimestamp(), IsForwarded: true), abandoned);
 
@@ -46,11 +46,14 @@ public partial class GroupGateway
             : await future.Answer.WaitAsync(abandoned);
     }
 
-    /// <summary>Of a command that was not proposed.</summary>
+    /// <summary>Creates the response for a command that was rejected without being proposed.</summary>
     private CommandAnswer Refused(ErrorCode code, string message) =>
         new() { Position = NowhereYet(), Result = new CommandResult { Error = code }, Message = message };
 
-    /// <summary>The silo that has forwarded a request looks for the leader itself.</summary>
+    /// <summary>
+    /// Returns the error code for a missing leader. A forwarded request gets <c>NotLeader</c>, so that the forwarding
+    /// silo looks for the leader itself.
+    /// </summary>
     private ErrorCode NoLeaderCodeFor(RequestOrigin origin) => origin.IsForwarded ? ErrorCode.NotLeader : NoLeaderCode;
 
     private Position NowhereYet() => new() { Group = _group };

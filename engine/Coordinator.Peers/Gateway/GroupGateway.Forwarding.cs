@@ -3,22 +3,28 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// Forwards a request to the leader's silo if that is another one. Invariants: a request that may have reached one silo is
-/// never sent to a second one (rule 15); a request that another silo has forwarded is not forwarded again.
-/// </summary>
+/// <summary>Forwards requests to the leader's silo when the leader is remote.</summary>
+/// <remarks>
+/// Invariants: a request that may have reached one silo is never sent to a second silo (rule 15). A forwarded request
+/// is never forwarded again.
+/// </remarks>
 public partial class GroupGateway
 {
     private readonly OtherSilos? _others;
     private readonly RequestForwarder? _forwarder;
 
-    /// <summary>Why no peer runs in this silo; null: one does, or that is nothing special.</summary>
+    /// <summary>
+    /// The reason why no peer runs in this silo, or <see langword="null"/> if a peer runs or none is expected.
+    /// </summary>
     internal string? Notice { get; set; }
 
-    /// <summary>Why this silo cannot rely on what it knows, whatever its peers say; null: it can.</summary>
+    /// <summary>
+    /// Returns the reason why this silo's view of the group is unreliable regardless of what its peers report, or
+    /// <see langword="null"/> if the view is reliable.
+    /// </summary>
     internal Func<string?> Doubt { get; set; } = () => null;
 
-    /// <summary>Serves what another silo has forwarded.</summary>
+    /// <summary>Handles a request that another silo forwarded.</summary>
     internal async Task<ForwardedAnswer> AnswerForwardedAsync(ForwardedRequest request, CancellationToken abandoned)
     {
         RequestOrigin origin = new(_time.GetTimestamp(), IsForwarded: true);
@@ -44,7 +50,7 @@ public partial class GroupGateway
                 answer.Failure = new Failure
                 {
                     Code = ErrorCode.InvalidRequest,
-                    Message = $"A request {request.RequestCase} is not forwarded.",
+                    Message = $"Requests of type {request.RequestCase} cannot be forwarded.",
                 };
                 break;
         }
@@ -61,10 +67,10 @@ public partial class GroupGateway
             Message = answer.Failure?.Message ?? "",
         };
         told.LeaderHint = _others!.UrlOf(silo);
-        // That silo stops and has proposed nothing: this one asks the next leader.
+        // The remote silo is stopping and proposed nothing, so retry with the next leader.
         if (told.Result.Error == ErrorCode.Stopping)
             told.Result.Error = ErrorCode.NotLeader;
-        // This silo has found the command valid: an earlier program does not know it.
+        // This silo has validated the command, so the leader must run an older version that does not support it.
         if (FeatureLevels.Required(command) > FeatureLevels.First && told.Result.Error == ErrorCode.InvalidRequest)
         {
             told.Result.Error = ErrorCode.MemberNotUpgraded;
@@ -82,7 +88,7 @@ public partial class GroupGateway
             Error = CodeOf(answer),
             Message = answer.Failure?.Message ?? "",
         };
-        // A read that was lost has changed nothing: it is asked again.
+        // A lost read has no side effects, so it can be retried.
         told.Error = OrAskAgain(told.Error);
         told.LeaderHint = _others!.UrlOf(silo);
         return told;
@@ -93,12 +99,14 @@ public partial class GroupGateway
         ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { KeepAlive = keepAlive }, abandoned);
         KeepAliveAnswer told =
             answer.KeepAlive ?? new KeepAliveAnswer { SessionId = keepAlive.SessionId, Error = CodeOf(answer) };
-        // Said twice it means the same: one that was lost is said again.
+        // Keep-alives are idempotent, so a lost one can be retried.
         told.Error = OrAskAgain(told.Error);
         return told;
     }
 
-    /// <summary>One page. Null: this silo stops.</summary>
+    /// <summary>
+    /// Fetches one watch page from another silo. Returns <see langword="null"/> if this silo is stopping.
+    /// </summary>
     private async Task<WatchPage?> ForwardWatchAsync(string silo, Watch watch, CancellationToken abandoned)
     {
         if (watch.Config is { HasAfterKey: false })
@@ -106,12 +114,12 @@ public partial class GroupGateway
             watch = watch.Clone();
             watch.Config.AfterKey = "";
         }
-        // The answer may take long: the other silo waits until something has changed.
+        // The response can take a long time, because the remote silo waits for a change.
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
         try
         {
             ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
-            // A page that was lost has moved nothing: the same is asked for again.
+            // A lost page does not advance the watch position, so the same page is requested again.
             return answer.WatchPage ?? new WatchPage
             {
                 Position = NowhereYet(),
@@ -130,12 +138,12 @@ public partial class GroupGateway
         ForwardedAnswer answer = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster }, abandoned);
         ClusterAnswer told =
             answer.Cluster ?? new ClusterAnswer { Error = CodeOf(answer), Message = answer.Failure?.Message ?? "" };
-        // An earlier program does not know the request.
+        // An older version does not support this request.
         return cluster.ConfirmUpgrade is not null && told.Error == ErrorCode.InvalidRequest
             ? new ClusterAnswer
             {
                 Error = ErrorCode.MemberNotUpgraded,
-                Message = "The leader's silo runs an earlier program: upgrade it first.",
+                Message = "The leader's server runs an older version. Upgrade that server first.",
             }
             : told;
     }
@@ -143,7 +151,10 @@ public partial class GroupGateway
     private static ErrorCode OrAskAgain(ErrorCode code) =>
         code is ErrorCode.OutcomeUnknown or ErrorCode.Stopping ? ErrorCode.NotLeader : code;
 
-    /// <summary>A link that was not there has done nothing: another leader may be asked.</summary>
+    /// <summary>
+    /// Maps a forwarding failure to an error code. If there was no link, the request was never sent and can be retried
+    /// with another leader.
+    /// </summary>
     private static ErrorCode CodeOf(ForwardedAnswer answer) => answer.Failure?.Code switch
     {
         null => ErrorCode.OutcomeUnknown,

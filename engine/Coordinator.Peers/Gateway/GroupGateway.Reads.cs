@@ -61,10 +61,10 @@ public partial class GroupGateway
             : new KeepAliveAnswer { SessionId = request.SessionId, Error = FullCode };
     }
 
-    /// <summary>What a serializable read is told by a replica here is what the group had a moment ago.</summary>
+    /// <summary>Whether a local replica is up to date, so that a serializable read returns recent data.</summary>
     public virtual bool IsCurrentHere => Leader() is not null || _peers.Any(IsCurrent);
 
-    /// <summary>A serializable read is answered here, however old the answer is.</summary>
+    /// <summary>Whether a local replica can serve serializable reads, even if its data is stale.</summary>
     public virtual bool HasReplica => AnyRunning() is not null;
 
     private PeerLoop? AnyRunning() => Leader() ?? _peers.FirstOrDefault(IsCurrent)

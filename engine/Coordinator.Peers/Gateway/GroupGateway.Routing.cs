@@ -4,14 +4,17 @@ using Coordinator.Replica;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Finds the peer that can serve a request, here or on another silo, and asks the next one if that peer does not lead any
-/// more.
+/// Finds the local or remote peer that can serve a request, and retries with another peer if that peer is no longer the
+/// leader.
 /// </summary>
 public partial class GroupGateway
 {
     private static readonly TimeSpan RouteRetry = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Two peers may take themselves for the leader; the one in the higher term may be right.</summary>
+    /// <summary>
+    /// Returns the local leader, or <see langword="null"/>. If two peers both believe that they are the leader, returns
+    /// the peer with the higher term.
+    /// </summary>
     internal PeerLoop? Leader()
     {
         PeerLoop? leader = null;
@@ -27,11 +30,16 @@ public partial class GroupGateway
         return leader;
     }
 
-    /// <summary>Waits for a leader; null: there was none in time.</summary>
+    /// <summary>
+    /// Waits for a leader. Returns <see langword="null"/> if none is found within the leader timeout.
+    /// </summary>
     private Task<ServingPeer?> FindLeaderAsync(RequestOrigin origin, CancellationToken abandoned) =>
         FindAsync(() => LocateLeader(origin.IsForwarded), origin, abandoned);
 
-    /// <summary>The peer refused because it does not lead: the request was certainly not proposed, or is certainly lost.</summary>
+    /// <summary>
+    /// Returns whether the peer rejected the request because it is not the leader. The request was then either never
+    /// proposed or is known to be lost, so a retry is safe.
+    /// </summary>
     private static bool IsWorthAnotherLeader(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Quarantined;
 
     private async Task<ServingPeer?> FindAsync(Func<ServingPeer?> locate, RequestOrigin origin, CancellationToken abandoned)
@@ -41,7 +49,7 @@ public partial class GroupGateway
             TaskCompletionSource changed = _changed;
             TimeSpan left = origin.IsForwarded ? TimeSpan.Zero : _leaderTimeout - _time.GetElapsedTime(origin.StartedAt);
             ServingPeer? target = locate();
-            // A silo that keeps answering that it does not lead is not asked for ever.
+            // Stop retrying a remote silo after the timeout, in case it keeps responding that it is not the leader.
             if (target is ServingPeer.Local || (target is not null && left > TimeSpan.Zero))
                 return target;
             if (left <= TimeSpan.Zero)
@@ -59,11 +67,14 @@ public partial class GroupGateway
     }
 
     /// <summary>
-    /// Whether a peer has refused because another one has to be asked; then returns when that one may be known. A peer publishes
-    /// its status after the answers of the same turn, so a new leader is known a moment later.
+    /// Returns whether a rejected request should be retried with another peer, after waiting briefly for that peer to
+    /// become known. A peer publishes its status after the responses of the same turn, so a new leader becomes visible
+    /// slightly later.
     /// </summary>
-    /// <param name="asked">Null: no peer was found.</param>
-    /// <param name="locate">The peer that could serve now; is told whether the request has been forwarded.</param>
+    /// <param name="asked">The peer that rejected the request, or <see langword="null"/> if no peer was found.</param>
+    /// <param name="locate">
+    /// Finds the peer that can serve the request now. Its argument indicates whether the request was forwarded.
+    /// </param>
     private async Task<bool> IsForAnotherAsync(
         ServingPeer? asked, ErrorCode code, Func<bool, ServingPeer?> locate, CancellationToken abandoned)
     {
@@ -83,11 +94,11 @@ public partial class GroupGateway
         }
         catch (TimeoutException)
         {
-            // A peer may be able to serve all the same: not everything that it hears is a change of leadership.
+            // Retry anyway. A peer can become able to serve without a leadership change.
         }
     }
 
-    /// <summary>The leader, as known now; null: none is known.</summary>
+    /// <summary>Returns the currently known leader, or <see langword="null"/> if there is none.</summary>
     private ServingPeer? LocateLeader(bool isForwarded)
     {
         if (Leader() is { } leader)
@@ -95,7 +106,7 @@ public partial class GroupGateway
         return isForwarded || _others?.LeadersSilo(LocalStatus()) is not { } silo ? null : new ServingPeer.Remote(silo);
     }
 
-    /// <summary>Any peer here that is up to date can serve reads; otherwise the leader does.</summary>
+    /// <summary>Returns an up-to-date local peer to serve a read, or else the leader.</summary>
     private ServingPeer? LocateReader(bool isForwarded)
     {
         if (_others is not null && _peers.FirstOrDefault(IsCurrent) is { } peer)
@@ -103,17 +114,21 @@ public partial class GroupGateway
         return LocateLeader(isForwarded);
     }
 
-    /// <summary>It hears its leader, and has about all that the group has.</summary>
+    /// <summary>
+    /// Returns whether the peer is a running member that is in contact with its leader and is not catching up.
+    /// </summary>
     private static bool IsCurrent(PeerLoop peer) =>
         peer.Status is { Service: ServiceState.Running, Leader.IsNone: false, IsCatchingUp: false } && IsMember(peer);
 
     /// <summary>
-    /// A peer that has left the group, and knows it, would wait for an answer that never comes. A new one has an empty state, without
-    /// a policy or keys, until the first snapshot.
+    /// Returns whether the peer is a member according to its own state. A removed peer would wait forever for the
+    /// leader's response. A new peer has no access policy or keys until it receives its first snapshot.
     /// </summary>
     private static bool IsMember(PeerLoop peer) => peer.Status.Membership.Find(peer.Peer) is not null;
 
-    /// <summary>Of the peer here that knows most; null: no peer runs here.</summary>
+    /// <summary>
+    /// Returns the status of the most up-to-date local peer, or <see langword="null"/> if no peer runs in this silo.
+    /// </summary>
     private ReplicaStatus? LocalStatus()
     {
         ReplicaStatus? best = null;

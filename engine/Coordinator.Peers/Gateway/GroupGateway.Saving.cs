@@ -4,21 +4,24 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// Saves a snapshot for an operator. Invariant: one at a time in a silo, from the request until the last byte is sent or
-/// the caller has left, since each takes memory for the whole state of a group.
-/// </summary>
+/// <summary>Saves snapshots for operators.</summary>
+/// <remarks>
+/// Invariant: a silo handles one snapshot at a time, from the request until the last byte is sent or the caller
+/// disconnects, because each snapshot keeps a group's entire state in memory.
+/// </remarks>
 public partial class GroupGateway
 {
-    /// <summary>The silo's.</summary>
+    /// <summary>The snapshot slot, which all groups of the silo share.</summary>
     internal SnapshotSlot SnapshotSlot { get; set; } = new();
 
-    /// <summary>The group as of a moment after this was called; to be disposed of when it has been sent.</summary>
-    /// <param name="abandoned">The caller no longer waits: <see cref="OperationCanceledException"/>.</param>
+    /// <summary>
+    /// Takes a snapshot of the group as of some point after the call started. Dispose the result after sending it.
+    /// </summary>
+    /// <param name="abandoned">Cancels the caller's wait with an <see cref="OperationCanceledException"/>.</param>
     public virtual async Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned)
     {
         if (group != _group)
-            return Unsaved(ErrorCode.InvalidRequest, $"There is no group {group}; there is group {_group}.");
+            return Unsaved(ErrorCode.InvalidRequest, $"The request is for group {group}, but this gateway serves group {_group}.");
         if (!SnapshotSlot.TryTake())
             return Unsaved(ErrorCode.SnapshotInProgress, ErrorText.Of(ErrorCode.SnapshotInProgress));
         SavedGroup? saved = null;
@@ -43,7 +46,7 @@ public partial class GroupGateway
         }
         finally
         {
-            // What was asked for is still made when its caller has left: the next may begin only then.
+            // The snapshot is still created after the caller disconnects, so keep the slot until it completes.
             if (asked is { Outcome.IsCompleted: false })
                 RunInBackground(ReleaseAfterAsync(asked));
             else if (saved is null)
@@ -51,14 +54,16 @@ public partial class GroupGateway
         }
     }
 
-    /// <summary>Only a peer in this process can save its state; for another silo's the operator asks there.</summary>
+    /// <summary>
+    /// Returns a local peer that can save its state. Snapshot requests are never forwarded to other silos.
+    /// </summary>
     private ServingPeer.Local? LocateSnapshotSource() => LocateReader(isForwarded: true) as ServingPeer.Local;
 
     private SavedGroup WhyNotHere(RequestOrigin origin) =>
         _others is not null && _peers.Count == 0
-            ? Unsaved(ErrorCode.NotLeader, $"This silo has no peer of group {_group}, and so no state of it to save: ask a silo that has one.")
+            ? Unsaved(ErrorCode.NotLeader, $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
         : _others?.LeadersSilo(LocalStatus()) is not null
-            ? Unsaved(ErrorCode.NotLeader, $"This silo's peer of group {_group} is still catching up with the others: ask another silo.")
+            ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
         : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);
 
     private async Task ReleaseAfterAsync(SaveFuture asked)

@@ -6,25 +6,28 @@ namespace Coordinator.Grains;
 
 public partial class GroupGateway
 {
-    private const string NoReplicaText = "No replica here could take the watch up in time.";
+    private const string NoReplicaText = "No replica on this server could serve the watch in time.";
     private int _watchesBegun;
 
     /// <summary>
-    /// Pages of what <paramref name="watch"/> asks for, from any replica here, or the leader's silo where none serves, until
-    /// one with an error, which is the last. Nothing waits here for a caller who does not ask for the next page. When nothing
-    /// happens, a page without events says up to which revision. A page is only read: others may be given the same one.
+    /// Streams the pages of <paramref name="watch"/> from a local replica, or from the leader's silo if no local
+    /// replica can serve it. A page with an error ends the stream.
     /// </summary>
     /// <remarks>
-    /// Once begun, a watch survives the loss of its replica and any time without a leader: what is known of it is the
-    /// position in its next request. Only where no replica is to come back here, it ends when others were not reached for long.
+    /// Nothing is buffered for a caller that does not request the next page. When there are no changes, an empty page
+    /// reports the current revision. Pages can be shared between watches and must not be modified.
+    /// <para>Once started, a watch survives the loss of its replica and any period without a leader, because its only
+    /// state is the position in its next request. If no local replica can recover, the watch ends after the other silos
+    /// have been unreachable for the leader timeout.</para>
     /// </remarks>
-    /// <param name="abandoned">The caller no longer wants it: <see cref="OperationCanceledException"/>.</param>
+    /// <param name="abandoned">Cancels the watch with an <see cref="OperationCanceledException"/>.</param>
     public virtual async IAsyncEnumerable<WatchPage> WatchAsync(
         Watch watch, [EnumeratorCancellation] CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(watch);
         var position = new WatchPosition(watch);
-        // Watches are spread over the replicas; each stays where it is as long as it is served there.
+        // Distribute watches over the replicas. Each watch stays with its replica for as long as that replica serves
+        // it.
         int turn = Interlocked.Increment(ref _watchesBegun);
         long? unservedSince = _time.GetTimestamp();
         while (true)
@@ -58,7 +61,7 @@ public partial class GroupGateway
         }
     }
 
-    /// <summary>The next page that another silo has asked for, from a replica here.</summary>
+    /// <summary>Gets the next page from a local replica for a watch that another silo forwarded.</summary>
     private async Task<WatchPage> NextPageHereAsync(Watch watch, CancellationToken abandoned)
     {
         WatchPage? page = FindServing(Interlocked.Increment(ref _watchesBegun)) is { } peer
@@ -66,11 +69,14 @@ public partial class GroupGateway
             : null;
         if (page is null)
             return new WatchPage { Position = NowhereYet(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
-        // What an earlier program asks for is whole revisions; a larger one than a link carries it can't have.
+        // An older version requests whole revisions, so it cannot receive a revision that exceeds the link's frame
+        // size.
         return watch.Config is { HasAfterKey: true } ? WatchPageSplitter.Split(WatchPageSplitter.WithoutTold(page, watch)).First() : page;
     }
 
-    /// <summary>Null: the peer's inbox is full.</summary>
+    /// <summary>
+    /// Gets the next page from the peer, or returns <see langword="null"/> if the peer's inbox is full.
+    /// </summary>
     private static async Task<WatchPage?> NextPageAsync(PeerLoop peer, Watch watch, CancellationToken abandoned)
     {
         var future = new WatchFuture(watch);
@@ -87,7 +93,9 @@ public partial class GroupGateway
         }
     }
 
-    /// <summary>Null: nobody who would serve is here or reached.</summary>
+    /// <summary>
+    /// Returns a local or remote replica that can serve a watch, or <see langword="null"/> if none is available.
+    /// </summary>
     private ServingPeer? LocateWatchReplica(int turn)
     {
         if (Find(turn, IsCurrent) is { } peer)
@@ -112,16 +120,21 @@ public partial class GroupGateway
         return null;
     }
 
-    /// <summary>The replica has stopped, or hears of no leader: the watch itself goes on.</summary>
+    /// <summary>
+    /// Returns whether the replica has stopped or lost its leader, in which case the watch continues on another
+    /// replica.
+    /// </summary>
     private static bool IsWorthAnotherReplica(ErrorCode code) => code
         is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Stopping or ErrorCode.Quarantined;
 
-    /// <summary>Null: it is worth another try.</summary>
+    /// <summary>
+    /// Returns the error page that ends an unserved watch, or <see langword="null"/> if the watch should be retried.
+    /// </summary>
     private WatchPage? WhyNotTaken(WatchPosition position, long unservedSince)
     {
         IReadOnlyList<PeerLoop> peers = _peers;
         bool isGone = peers.All(peer => peer.Status.Service is ServiceState.Stopped or ServiceState.Quarantined);
-        // Another silo has a replica; this one may get none for a long time.
+        // Another silo has a replica, and this silo may not get one for a long time.
         bool isElsewhere = isGone && _others is not null;
         bool isOver = _stopping.IsCancellationRequested || (isGone && !isElsewhere && peers.Count > 0);
         if (!isOver && ((position.HasBegun && !isElsewhere) || _time.GetElapsedTime(unservedSince) < _leaderTimeout))

@@ -5,10 +5,13 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The entry point to one group in this process, for every interface. It finds the leader, keeps requests open when
-/// leadership changes, and ends waits for locks. Thread-safe. A refusal that is to be expected is an answer with an error
-/// code, never an exception. Invariant: a command that may have been proposed is never proposed again here (rule 15).
+/// The entry point to one group in this process for all client interfaces. The gateway finds the leader, keeps requests
+/// open across leadership changes, and ends lock waits.
 /// </summary>
+/// <remarks>
+/// This type is thread-safe. Expected rejections are returned as error codes and are never thrown. Invariant: the
+/// gateway never retries a command that may have been proposed (rule 15).
+/// </remarks>
 public partial class GroupGateway : IAsyncDisposable
 {
     private readonly int _group;
@@ -21,7 +24,10 @@ public partial class GroupGateway : IAsyncDisposable
     private long _changes;
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>What the status says of the faults that acknowledged writes survive; null: nothing.</summary>
+    /// <summary>
+    /// Reports which failures acknowledged writes survive, for the status. If <see langword="null"/>, the status omits
+    /// this information.
+    /// </summary>
     internal Func<Durability?>? Durability { get; set; }
 
     /// <inheritdoc cref="IPeerHost.GetSupportedLevels"/>
@@ -30,7 +36,9 @@ public partial class GroupGateway : IAsyncDisposable
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
     internal Func<IReadOnlyList<SiloSecretKey>> SecretKeys { get; set; } = () => [];
 
-    /// <summary>Whether this silo runs the peers that it has to run since its start, so that another silo may be stopped.</summary>
+    /// <summary>
+    /// Returns whether this silo has started all of its peers, so that another silo can be stopped safely.
+    /// </summary>
     internal Func<bool> HasTakenPart { get; set; } = () => true;
 
     internal Func<Storage.DatabaseHealth>? Database { get; set; }
@@ -41,16 +49,21 @@ public partial class GroupGateway : IAsyncDisposable
     /// <inheritdoc cref="IPeerHost.DescribeAbsent"/>
     internal Func<MemberFact, AbsentPeer> DescribeAbsent { get; set; } = _ => AbsentPeer.Unknown("");
 
-    /// <summary>Adds the silos that peers run on, where the membership names databases; null: it names silos.</summary>
+    /// <summary>
+    /// Adds each peer's current silo to a status when the membership lists databases. It is <see langword="null"/> when
+    /// the membership lists silos.
+    /// </summary>
     internal Func<GroupStatus, GroupStatus>? AddSilos { get; set; }
 
-    /// <summary>For a stand-in that answers from memory, so that the interfaces can be tested without a group.</summary>
+    /// <summary>
+    /// Initializes a gateway for an in-memory test double, so that the client interfaces can be tested without a group.
+    /// </summary>
     protected GroupGateway(int group = 0)
         : this(group, TimeSpan.Zero, TimeProvider.System, others: null)
     {
     }
 
-    /// <param name="others">Null: there are none, all peers are here.</param>
+    /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
     internal GroupGateway(int group, TimeSpan leaderTimeout, TimeProvider time, OtherSilos? others = null)
     {
         _group = group;
@@ -64,24 +77,27 @@ public partial class GroupGateway : IAsyncDisposable
             _stopping.Token);
     }
 
-    /// <summary>The group's number.</summary>
+    /// <summary>The group number.</summary>
     public int Group => _group;
 
-    /// <summary>Counts events that may have changed the leader, or who is taken for the leader here.</summary>
+    /// <summary>The number of events that may have changed the leader or this silo's view of the leader.</summary>
     internal long Changes => Interlocked.Read(ref _changes);
 
-    /// <summary>Whether a linearizable request would be served now: a leader with a quorum that has committed in its term.</summary>
+    /// <summary>
+    /// Whether a linearizable request can be served now. This requires a leader that has a quorum and has committed an
+    /// entry in its term.
+    /// </summary>
     public virtual bool IsReady =>
         Doubt() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
 
     /// <summary>
-    /// Proposes <paramref name="command"/> and answers with what came of it; never <see cref="Outcome.Queued"/>: an
-    /// acquire that waits is answered when the wait ends.
+    /// Proposes <paramref name="command"/> and returns its result. The result is never <see cref="Outcome.Queued"/>,
+    /// because a queued acquire completes when its wait ends.
     /// </summary>
     /// <param name="abandoned">
-    /// The caller no longer waits: the task ends with <see cref="OperationCanceledException"/>. The command itself
-    /// stands; but an acquire without a request id, which nobody could ask for again, is cancelled in the log, and
-    /// released if the grant came first (rule 16).
+    /// Cancels the caller's wait with an <see cref="OperationCanceledException"/>, but not the command. The exception
+    /// is an acquire without a request ID, which cannot be retried. It is canceled in the log, and released if it was
+    /// granted first (rule 16).
     /// </param>
     public virtual Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
@@ -89,14 +105,16 @@ public partial class GroupGateway : IAsyncDisposable
         return ExecuteAsync(command, NewOrigin(), abandoned);
     }
 
-    /// <summary>Linearizable unless the query says serializable.</summary>
+    /// <summary>Executes a query. The read is linearizable unless the query requests a serializable read.</summary>
     public virtual Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(query);
         return QueryAsync(query, NewOrigin(), abandoned);
     }
 
-    /// <summary>Joins the next gathered keep-alive entry; answered when that is applied.</summary>
+    /// <summary>
+    /// Adds the session to the next batched keep-alive entry, and completes when that entry is applied.
+    /// </summary>
     public virtual Task<KeepAliveAnswer> KeepAliveAsync(long sessionId, CancellationToken abandoned) =>
         KeepAliveAsync(new SessionKeepAlive { SessionId = sessionId }, abandoned);
 
@@ -108,10 +126,10 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether the group's access policy lets somebody do what no entry or answer of the group is asked for. An operator needs no
-    /// quorum.
+    /// Checks the group's access policy for an operation that involves no command or query of the group. Operators are
+    /// authorized without a quorum.
     /// </summary>
-    /// <returns>Null: it does.</returns>
+    /// <returns><see langword="null"/> if the operation is allowed, or the error response otherwise.</returns>
     public virtual async Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(who);
@@ -121,12 +139,14 @@ public partial class GroupGateway : IAsyncDisposable
         if (QueryRules.Check(query) is { } refusal)
             return new QueryAnswer { Error = refusal.Code, Message = refusal.Message };
         QueryAnswer answer = await QueryAsync(query, abandoned);
-        // The question is well asked, so it is an earlier program that does not know it: its group has no policy.
+        // The query is valid, so InvalidRequest means that an older version does not support it. Such a group has no
+        // access policy.
         return answer.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : answer;
     }
 
     /// <summary>
-    /// Calls <paramref name="ended"/> once when the session ends, at once if it already has. Dispose to stop listening.
+    /// Calls <paramref name="ended"/> once when the session ends, or immediately if it has already ended. Dispose the
+    /// result to unsubscribe.
     /// </summary>
     public virtual IDisposable OnSessionEnded(long sessionId, Action<SessionEnded> ended)
     {
@@ -135,7 +155,7 @@ public partial class GroupGateway : IAsyncDisposable
         return listener;
     }
 
-    /// <summary>What is known here of the peers and the group, for the status page.</summary>
+    /// <summary>Returns this silo's view of the group and its peers, for the status page.</summary>
     public virtual GroupStatus GetStatus()
     {
         GroupStatus status = GroupDescriptions.StatusOf(GroupView.Of(_group, _peers, _others), _others, SupportedLevels(), DescribeAbsent, Doubt() ?? Notice) with
@@ -146,7 +166,7 @@ public partial class GroupGateway : IAsyncDisposable
         return AddSilos?.Invoke(status) ?? status;
     }
 
-    /// <summary>Ends the background work; requests after this are refused.</summary>
+    /// <summary>Stops the background work. Later requests are rejected.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -171,7 +191,7 @@ public partial class GroupGateway : IAsyncDisposable
         _forwarder?.LeadershipChanged();
     }
 
-    /// <summary>The session may have ended before the callback was registered.</summary>
+    /// <summary>Notifies the listener if the session ended before the callback was registered.</summary>
     private async Task EndIfGoneAsync(SessionEndListeners.Listener listener)
     {
         var query = new Query
@@ -187,7 +207,7 @@ public partial class GroupGateway : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Clients learn that the silo stops when their connections end.
+            // Clients learn that the silo is stopping when their connections close.
         }
     }
 

@@ -4,18 +4,19 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// Forwards requests to the leader's silo. If leadership changes meanwhile, most are still answered there, since that
-/// silo's replica applies them too. A silo that has stopped responding answers nothing, so its requests end as soon as
-/// another peer is known to lead, and callers can ask that one. Thread-safe.
-/// </summary>
-/// <param name="isSuperseded">Whether the leader is known not to be on that silo any more.</param>
+/// <summary>Forwards requests to the leader's silo. This type is thread-safe.</summary>
+/// <remarks>
+/// After a leadership change, the previous leader's silo still completes most pending requests, because its replica
+/// also applies them. If that silo is unresponsive, its requests fail as soon as another leader is known, so that
+/// callers can turn to the new leader.
+/// </remarks>
+/// <param name="isSuperseded">Returns whether the given silo is known to no longer host the leader.</param>
 internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isSuperseded, TimeProvider time)
 {
-    /// <summary>How long a silo that runs may take for an answer that needs no peer.</summary>
+    /// <summary>The maximum time that a healthy silo needs to respond to a request that involves no peer.</summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Pause before a silo that has answered is checked again.</summary>
+    /// <summary>The delay before a responsive silo is probed again.</summary>
     private static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<string, SentTo> _sent = new(StringComparer.Ordinal);
@@ -26,7 +27,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         Interlocked.Increment(ref sent.Open);
         try
         {
-            // Leadership may have changed between the choice of the silo and the count above.
+            // Leadership may have changed between choosing the silo and incrementing the counter above.
             Check(silo, sent);
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Silent.Token);
             return await others.AskAsync(silo, request, either.Token);
@@ -34,7 +35,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested)
         {
             return ForwardedAnswers.Failed(
-                ErrorCode.OutcomeUnknown, "The silo that led has fallen silent, and another one leads now.");
+                ErrorCode.OutcomeUnknown, "The previous leader's server stopped responding, and another server is now the leader. The outcome of the request is unknown.");
         }
         finally
         {
@@ -42,7 +43,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         }
     }
 
-    /// <summary>Does not block.</summary>
+    /// <summary>Probes each former leader's silo that still has pending requests. Does not block.</summary>
     public void LeadershipChanged()
     {
         foreach ((string silo, SentTo sent) in _sent)
@@ -60,7 +61,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
 
     private async Task CheckAsync(string silo, SentTo sent)
     {
-        // An empty request: any version refuses it at once, and so shows that it runs.
+        // Probe with an empty request. Every version rejects it immediately, which shows that the silo is responsive.
         Task<ForwardedAnswer> answer = others.AskAsync(silo, new ForwardedRequest(), sent.Silent.Token);
         await Task.WhenAny(answer, Task.Delay(AnswerMax, time));
         if (!answer.IsCompleted)
@@ -73,7 +74,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         Volatile.Write(ref sent.IsChecked, false);
     }
 
-    [SuppressMessage("Reliability", "CA1001", Justification = "Its source has no timer, and no wait handle is used.")]
+    [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is never used.")]
     private sealed class SentTo
     {
         public int Open;

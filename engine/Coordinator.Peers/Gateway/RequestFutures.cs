@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Grains;
 
-/// <summary>A command with the task that its caller awaits.</summary>
+/// <summary>A pending command and the task that its caller awaits.</summary>
 internal sealed class CommandFuture : CommandTicket
 {
     private readonly TaskCompletionSource<CommandAnswer> _answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -16,7 +16,7 @@ internal sealed class CommandFuture : CommandTicket
 
     public Task<CommandAnswer> Answer => _answer.Task;
 
-    /// <summary>The index that names the wait, once the acquire is known to wait in the log.</summary>
+    /// <summary>Completes with the log index that identifies the wait, once the acquire is queued in the log.</summary>
     public Task<long> Queued => _queued.Task;
 
     public void SubmitTo(ReplicaMachine replica)
@@ -27,7 +27,7 @@ internal sealed class CommandFuture : CommandTicket
 
     public void SetAnswer(CommandAnswer answer)
     {
-        // Refused, it was in no log.
+        // Measure only successful commands, because a rejected one may never have reached the log.
         if (answer.Result.Error == ErrorCode.Ok)
             Applied();
         _answer.TrySetResult(answer);
@@ -39,7 +39,9 @@ internal sealed class CommandFuture : CommandTicket
         _queued.TrySetResult(waitIndex);
     }
 
-    /// <summary>Of an acquire that waits in the log, its wait doesn't count.</summary>
+    /// <summary>
+    /// Records the command's latency once. The time that an acquire spends queued for the lock is excluded.
+    /// </summary>
     private void Applied()
     {
         PeerMetrics.Applied(_measuredAt);
@@ -47,7 +49,7 @@ internal sealed class CommandFuture : CommandTicket
     }
 }
 
-/// <summary>A read with the task that its caller awaits.</summary>
+/// <summary>A pending query and the task that its caller awaits.</summary>
 internal sealed class QueryFuture(Query query) : QueryTicket(query)
 {
     private readonly TaskCompletionSource<QueryAnswer> _answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -57,7 +59,7 @@ internal sealed class QueryFuture(Query query) : QueryTicket(query)
     public void SetAnswer(QueryAnswer answer) => _answer.TrySetResult(answer);
 }
 
-/// <summary>A keep-alive with the task that its caller awaits.</summary>
+/// <summary>A pending keep-alive and the task that its caller awaits.</summary>
 internal sealed class KeepAliveFuture(SessionKeepAlive request) : KeepAliveTicket(request.SessionId, request.Identity)
 {
     private readonly TaskCompletionSource<KeepAliveAnswer> _answer =
@@ -68,18 +70,18 @@ internal sealed class KeepAliveFuture(SessionKeepAlive request) : KeepAliveTicke
     public void SetAnswer(KeepAliveAnswer answer) => _answer.TrySetResult(answer);
 }
 
-/// <summary>A request for the next page of a watch, with the task that its caller awaits.</summary>
+/// <summary>A pending request for the next page of a watch, and the task that its caller awaits.</summary>
 internal sealed class WatchFuture(Watch watch) : WatchTicket(watch)
 {
     private readonly TaskCompletionSource<WatchPage> _page = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The page may be another watch's too: it is only read.</summary>
+    /// <summary>Completes with the page, which can be shared with other watches and must not be modified.</summary>
     public Task<WatchPage> Page => _page.Task;
 
     public void SetPage(WatchPage page) => _page.TrySetResult(page);
 }
 
-/// <summary>A snapshot to be kept, with the task that its caller awaits.</summary>
+/// <summary>A pending request to save a snapshot, and the task that its caller awaits.</summary>
 internal sealed class SaveFuture : SaveTicket
 {
     private readonly TaskCompletionSource<SaveOutcome> _outcome = new(TaskCreationOptions.RunContinuationsAsynchronously);

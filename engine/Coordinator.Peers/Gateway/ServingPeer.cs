@@ -1,6 +1,6 @@
 namespace Coordinator.Grains;
 
-/// <summary>Where a request can be served now. A closed set.</summary>
+/// <summary>The peer that can currently serve a request, which is either local or remote.</summary>
 internal abstract record ServingPeer
 {
     private ServingPeer()
@@ -9,12 +9,13 @@ internal abstract record ServingPeer
 
     internal sealed record Local(PeerLoop Peer) : ServingPeer;
 
-    /// <summary>On another silo that is connected.</summary>
+    /// <summary>A peer on another connected silo.</summary>
     internal sealed record Remote(string Silo) : ServingPeer;
 }
 
-/// <summary>When a request arrived here, and from where.</summary>
+/// <summary>The arrival time and source of a request.</summary>
 /// <param name="IsForwarded">
-/// Another silo has forwarded it: it is served here at once, or refused with <c>NotLeader</c>.
+/// Whether another silo forwarded the request. A forwarded request is either served immediately or rejected with
+/// <c>NotLeader</c>.
 /// </param>
 internal readonly record struct RequestOrigin(long StartedAt, bool IsForwarded);

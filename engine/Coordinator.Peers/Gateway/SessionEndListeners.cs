@@ -4,7 +4,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
 
-/// <summary>Callbacks for the end of sessions. Each is called at most once. Thread-safe.</summary>
+/// <summary>
+/// Manages callbacks that run when a session ends. Each callback runs at most once. This type is thread-safe.
+/// </summary>
 internal sealed class SessionEndListeners(int group)
 {
     private readonly ConcurrentDictionary<long, Listener[]> _listeners = [];
@@ -16,7 +18,10 @@ internal sealed class SessionEndListeners(int group)
         return listener;
     }
 
-    /// <summary>Every replica here reports every end; listeners hear of the first report.</summary>
+    /// <summary>
+    /// Notifies the session's listeners. Every local replica reports each ended session, but only the first report
+    /// reaches the listeners.
+    /// </summary>
     public void Ended(EndedSession session) => Ended(session.SessionId, session.Reason switch
     {
         SessionEndReason.Expired => "expired",

@@ -1,6 +1,6 @@
 namespace Coordinator.Grains;
 
-/// <summary>Admits one operator snapshot at a time in a silo, of whichever group.</summary>
+/// <summary>Limits a silo to one operator snapshot at a time across all groups.</summary>
 internal sealed class SnapshotSlot
 {
     private int _taken;

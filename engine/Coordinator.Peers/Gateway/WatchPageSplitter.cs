@@ -3,15 +3,17 @@ using Coordinator.Contracts;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Splits a page of watch events into parts that fit a frame. A revision that is larger than a part spans several, and
-/// counts as delivered only with the last of them: a watcher that loses its connection in between gets all of it again.
+/// Splits a page of watch events into parts that fit in a frame. A large revision spans several parts and counts as
+/// delivered only with the last one. A watcher that disconnects in between receives the whole revision again.
 /// </summary>
 internal static class WatchPageSplitter
 {
-    /// <summary>Most bytes of events on a part; one event is never cut, whatever its size.</summary>
+    /// <summary>
+    /// The maximum total size of the events in one part. A single event is never split, regardless of its size.
+    /// </summary>
     public const int PartBytesMax = 1024 * 1024;
 
-    /// <summary>What an event takes on a page besides itself.</summary>
+    /// <summary>The encoding overhead of one event in a page, in bytes.</summary>
     private const int EventOverhead = 8;
 
     public static IEnumerable<WatchPage> Split(WatchPage page)
@@ -31,7 +33,10 @@ internal static class WatchPageSplitter
         yield return first == 0 ? page : Part(page, first, page.Events.Count);
     }
 
-    /// <summary>Without what the watch has been told of its first revision. The page itself stays as it is: others may have the same one.</summary>
+    /// <summary>
+    /// Returns the page without the events of the first revision that the watch has already received. The original page
+    /// is not modified, because it can be shared.
+    /// </summary>
     public static WatchPage WithoutTold(WatchPage page, Watch watch)
     {
         if (watch.Config is not { AfterKey.Length: > 0 } config)
@@ -57,7 +62,7 @@ internal static class WatchPageSplitter
             part.Continues = page.Continues;
             return part;
         }
-        // Everything below the revision of the next event has been delivered.
+        // All revisions below that of the next event have been delivered.
         part.NextRevision = page.Events[end].Entry.ModifyRevision;
         part.Continues = page.Events[end - 1].Entry.ModifyRevision == part.NextRevision;
         return part;

@@ -3,9 +3,9 @@ using System.Threading.Channels;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// A queue of groups that have changed: filled by many threads without waiting, read by one. A group is in it at most once.
-/// Invariant: a change that happens after a group was taken puts it in again.
+/// A non-blocking queue of changed groups with many producers and one consumer. Each group is queued at most once.
 /// </summary>
+/// <remarks>Invariant: a change that occurs after a group was dequeued queues the group again.</remarks>
 internal sealed class ChangedGroups(int groups)
 {
     private readonly int[] _waits = new int[groups];
@@ -13,21 +13,22 @@ internal sealed class ChangedGroups(int groups)
 
     public void Add(int group)
     {
-        // Always exchanged, never only read: the full fence makes the change visible to whoever takes the group next.
+        // Always exchange instead of reading first. The full fence makes the change visible to the thread that dequeues
+        // the group.
         if (Interlocked.Exchange(ref _waits[group], 1) == 0)
             _order.Writer.TryWrite(group);
     }
 
-    /// <summary>False: the queue is empty.</summary>
+    /// <summary>Dequeues a group, or returns <see langword="false"/> if the queue is empty.</summary>
     public bool TryTake(out int group)
     {
         if (!_order.Reader.TryRead(out group))
             return false;
-        // Reset before the caller looks at the group: a change from here on queues it again.
+        // Reset the flag before the caller inspects the group, so that any later change queues it again.
         Interlocked.Exchange(ref _waits[group], 0);
         return true;
     }
 
-    /// <summary>Waits until a group can be taken.</summary>
+    /// <summary>Waits until the queue is not empty.</summary>
     public async Task WaitAsync(CancellationToken cancellationToken) => await _order.Reader.WaitToReadAsync(cancellationToken);
 }

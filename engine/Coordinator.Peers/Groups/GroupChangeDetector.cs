@@ -2,7 +2,9 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-/// <summary>Tells whether what is known here of a group has changed since the last call. Not thread-safe.</summary>
+/// <summary>
+/// Detects whether this silo's view of a group has changed since the previous call. This type is not thread-safe.
+/// </summary>
 internal sealed class GroupChangeDetector(HostedGroup group)
 {
     private IReadOnlyList<PeerLoop> _peers = [];
@@ -11,7 +13,7 @@ internal sealed class GroupChangeDetector(HostedGroup group)
 
     public bool DetectChange()
     {
-        // Read before what it counts: a change in between is detected by the next call.
+        // Read the version before the state that it covers, so that the next call detects a change in between.
         long now = group.Version;
         IReadOnlyList<PeerLoop> peers = group.Peers;
         bool any = now != _version || peers != _peers;

@@ -7,12 +7,15 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// What this process knows of a group at one moment: the status of its own peers, and what other silos have reported of
-/// theirs. Invariant: once <see cref="HasLeft"/> is true of a peer it stays true.
+/// A point-in-time view of a group, built from the status of the local peers and the reports of other silos.
 /// </summary>
+/// <remarks>
+/// Invariant: once <see cref="HasLeft"/> returns <see langword="true"/> for a peer, it keeps returning
+/// <see langword="true"/>.
+/// </remarks>
 internal sealed class GroupView
 {
-    /// <summary>A voter that is further behind, in entries, does not count as caught up.</summary>
+    /// <summary>The maximum number of entries by which a voter can lag and still count as caught up.</summary>
     internal const long LagMax = 10_000;
 
     private readonly GroupFact[] _facts;
@@ -24,7 +27,7 @@ internal sealed class GroupView
         _facts = facts;
         Here = here;
         Local = local;
-        // The peer that has applied most knows the latest membership.
+        // The peer with the highest applied index has the latest membership.
         GroupFact? best = facts.Where(fact => fact.Members.Count > 0)
             .OrderByDescending(fact => (PeerStatusReport.Runs(fact), fact.AppliedIndex)).FirstOrDefault();
         Members = best is null ? [] : [.. best.Members];
@@ -39,37 +42,41 @@ internal sealed class GroupView
 
     public int Group { get; }
 
-    /// <summary>Of the peer here that knows most; null: no peer runs here.</summary>
+    /// <summary>
+    /// The status of the most up-to-date local peer, or <see langword="null"/> if no peer runs in this process.
+    /// </summary>
     public ReplicaStatus? Local { get; }
 
-    /// <summary>Empty: no peer that is heard of knows them.</summary>
+    /// <summary>The members of the group. The list is empty if no reporting peer knows them.</summary>
     public IReadOnlyList<MemberFact> Members { get; }
 
-    /// <summary>None: no leader is known.</summary>
+    /// <summary>The current leader, or <c>PeerId.None</c> if no leader is known.</summary>
     public PeerId Leader { get; }
 
     public long Term { get; }
 
     public long CommitIndex { get; }
 
-    /// <summary>In Unix time; 0: it grants, or no leader is heard.</summary>
+    /// <summary>
+    /// The end of the grace period in Unix milliseconds, or 0 if there is no grace period or no leader is reporting.
+    /// </summary>
     public long HeldBackUntilMs { get; }
 
-    /// <summary>0: no peer that is heard of knows it.</summary>
+    /// <summary>The group's feature level, or 0 if no reporting peer knows it.</summary>
     public int FeatureLevel => _facts.Select(fact => fact.FeatureLevel).DefaultIfEmpty().Max();
 
     /// <summary>
-    /// The level that its members speak for: the group's own, or what the leader says that all of them support.
+    /// The highest feature level that all members support according to the leader. It is at least the current level.
     /// </summary>
     public int PossibleLevel => Math.Max(
         FeatureLevel, _facts.Where(PeerStatusReport.Leads).MaxBy(fact => fact.Term)?.PossibleLevel ?? 0);
 
-    /// <summary>Whether the previous release could still serve the group.</summary>
+    /// <summary>Whether the group can still be rolled back to the previous version.</summary>
     public bool CanGoBack => FeatureLevel is > 0 and <= FeatureLevels.KnownBefore;
 
     public IReadOnlyList<GroupFact> Facts => _facts;
 
-    /// <summary>Of the peers in this process.</summary>
+    /// <summary>The status reports of the peers in this process.</summary>
     public IReadOnlyList<GroupFact> Here { get; }
 
     public static GroupView Of(int group, IEnumerable<PeerLoop> peers, OtherSilos? others)
@@ -86,18 +93,21 @@ internal sealed class GroupView
                 local = status;
         }
         var view = new GroupView(group, [.. facts], others?.Facts ?? [], local);
-        // Of the same moment as the members that the leader's fact lists.
+        // Use the same status from which the leader's report took its member list, so that both are consistent.
         if (SettledOf(statuses) is { } leader)
             facts[statuses.IndexOf(leader)].DeparturesKnown = view.AreDeparturesKnown(leader);
         return view;
     }
 
-    /// <summary>Of peers here, the leader that <see cref="HostedGroup.SettledLeader"/> is; null: none.</summary>
+    /// <summary>
+    /// Returns the leader among <paramref name="statuses"/> that meets the conditions of
+    /// <see cref="HostedGroup.SettledLeader"/>, or <see langword="null"/>.
+    /// </summary>
     public static ReplicaStatus? SettledOf(IEnumerable<ReplicaStatus> statuses) => statuses
         .OrderByDescending(status => status.Term)
         .FirstOrDefault(status => status.IsReady && status.AppliedIndex >= status.CommitIndex);
 
-    /// <summary>What is reported of a member; null: nothing.</summary>
+    /// <summary>Returns the status report of a member, or <see langword="null"/> if there is none.</summary>
     public GroupFact? FactOf(MemberFact member) =>
         _facts.FirstOrDefault(fact => fact.PeerId == member.PeerId && fact.StorageId == member.StorageId);
 
@@ -105,10 +115,10 @@ internal sealed class GroupView
         fact.PeerId == member.Id.Value && fact.StorageId.Span.SequenceEqual(member.StorageId.ToByteArray()));
 
     /// <summary>
-    /// Whether the peer is no member, can never become one again (rule 1), and most voters have stored that. A peer that is
-    /// yet to be proposed has an id that the group has not given out, and has not left.
+    /// Returns whether the peer has been removed permanently (rule 1) and a majority of voters has stored the removal.
+    /// A peer that has not been proposed yet has an unassigned ID and does not count as removed.
     /// </summary>
-    /// <param name="storageId">Null: whatever storage has the id.</param>
+    /// <param name="storageId">The peer's storage ID, or <see langword="null"/> to match any storage ID.</param>
     public bool HasLeft(PeerId peer, Guid? storageId)
     {
         ByteString? storage = storageId is { } id ? ByteString.CopyFrom(id.ToByteArray()) : null;
@@ -117,8 +127,8 @@ internal sealed class GroupView
     }
 
     /// <summary>
-    /// Whether most voters have stored the latest membership. Until then a voter that restarts may still need the vote of a
-    /// peer that has left.
+    /// Returns whether a majority of voters has stored the latest membership. Until then, a restarting voter may still
+    /// need the vote of a removed peer.
     /// </summary>
     private bool AreDeparturesKnown(ReplicaStatus leader)
     {
@@ -130,18 +140,24 @@ internal sealed class GroupView
     }
 
     /// <summary>
-    /// Whether the group would have a quorum with these voters: most of them are reached, run and have caught up.
+    /// Returns whether these voters would form a quorum, which requires that a majority is reachable, running and
+    /// caught up.
     /// </summary>
     public bool WouldServe(IReadOnlyCollection<PeerId> voters) =>
         Members.Count(member => voters.Contains(new PeerId(member.PeerId)) && HasCaughtUp(member)) > voters.Count / 2;
 
-    /// <summary>There is a leader, all members have caught up, and no membership change is open.</summary>
+    /// <summary>
+    /// Whether the group has a leader, all members have caught up, and no membership change is in progress.
+    /// </summary>
     public bool IsCalm => !Leader.IsNone && AllCaughtUp && !Members.Any(member => member.Outgoing);
 
-    /// <summary>All members are known, reached, run and have caught up.</summary>
+    /// <summary>Whether all members are known, reachable, running and caught up.</summary>
     public bool AllCaughtUp => Members.Count > 0 && Members.All(HasCaughtUp);
 
-    /// <summary>A joint configuration needs a quorum of both halves: the half that is worse off counts.</summary>
+    /// <summary>
+    /// Counts the voters and those that have caught up. A joint configuration needs a quorum in both halves, so the
+    /// half that tolerates fewer failures is reported.
+    /// </summary>
     public (int Voters, int CaughtUp) Voters()
     {
         (int, int) coming = Half(member => member.Voter), going = Half(member => member.Outgoing);
@@ -151,7 +167,7 @@ internal sealed class GroupView
     public static int FailuresTolerated((int Voters, int CaughtUp) half) =>
         Math.Max(0, half.CaughtUp - ((half.Voters / 2) + 1));
 
-    /// <summary>Orders peers by how much they know.</summary>
+    /// <summary>Returns a sort key that ranks more up-to-date peers higher.</summary>
     public static (bool, Term, long) Rank(ReplicaStatus status) =>
         (status.Service == ServiceState.Running, status.Term, status.AppliedIndex);
 

@@ -8,10 +8,12 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// A group as a process runs it, the same in every host: the peers in this process, the gateway for clients, and the upkeep
-/// of the membership. What differs between hosts is behind <see cref="IPeerHost"/>. Invariant: each change of what is known
-/// here of the group is counted, and reported to <see cref="HostedGroups"/>.
+/// The host-independent runtime of one group in a process. It owns the list of local peers, the client gateway and
+/// membership maintenance. Host-specific behavior is behind <see cref="IPeerHost"/>.
 /// </summary>
+/// <remarks>
+/// Invariant: every change to the local view of the group is counted and reported to <see cref="HostedGroups"/>.
+/// </remarks>
 internal sealed class HostedGroup : IAsyncDisposable
 {
     private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(20);
@@ -27,7 +29,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     private long _version;
     private volatile bool _hasTakenPart;
 
-    /// <param name="others">Null: there are none, all peers are here.</param>
+    /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
     public HostedGroup(int number, HostedGroups all, IPeerHost host, OtherSilos? others, TimeProvider time, ILogger log)
     {
         Number = number;
@@ -59,19 +61,21 @@ internal sealed class HostedGroup : IAsyncDisposable
 
     public GroupGateway Gateway { get; }
 
-    /// <summary>Null: there are none, all peers are here.</summary>
+    /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
     public OtherSilos? Others { get; }
 
-    /// <summary>Those that run here, in the order of their ids: the same list as long as they are the same.</summary>
+    /// <summary>
+    /// The local peers, sorted by ID. The list instance is replaced only when the set of peers changes.
+    /// </summary>
     public IReadOnlyList<PeerLoop> Peers => _peers;
 
-    /// <summary>Counts changes of what is known here, except for changes within the peers.</summary>
+    /// <summary>A counter of changes to the local view of the group, excluding changes inside the peers.</summary>
     public long Version => Interlocked.Read(ref _version);
 
-    /// <summary>Held while peers are added here or removed, or the membership is changed: one change at a time.</summary>
+    /// <summary>Serializes membership changes and the addition and removal of local peers.</summary>
     public SemaphoreSlim Changing { get; } = new(1, 1);
 
-    /// <summary>Ends what is under way. The peers are their host's to stop.</summary>
+    /// <summary>Stops the work in progress. The host is responsible for stopping the peers.</summary>
     public async ValueTask DisposeAsync()
     {
         await _reconciler.DisposeAsync();
@@ -81,16 +85,22 @@ internal sealed class HostedGroup : IAsyncDisposable
 
     public PeerKey KeyOf(PeerId peer) => new(Number, peer);
 
-    /// <summary>Null: it does not run here.</summary>
+    /// <summary>
+    /// Returns the peer with the given ID, or <see langword="null"/> if it does not run in this process.
+    /// </summary>
     public PeerLoop? Find(PeerId peer) => Peers.FirstOrDefault(one => one.Peer == peer);
 
     /// <summary>
-    /// The leader, if it is here, has a quorum, and has applied all that is committed. Before that it might not know a
-    /// member that has just joined. Null: there is none now.
+    /// Returns the leader's status if the leader is local, has a quorum and has applied all committed entries, or
+    /// <see langword="null"/> otherwise. A leader that is still applying entries may not know of a member that has just
+    /// joined.
     /// </summary>
     public ReplicaStatus? SettledLeader() => GroupView.SettledOf(Peers.Select(peer => peer.Status));
 
-    /// <summary>Waits for a leader that has just been elected, as any request does; null: in vain.</summary>
+    /// <summary>
+    /// Waits up to the leader timeout for a newly elected leader to become the <see cref="SettledLeader"/>. Returns
+    /// <see langword="null"/> if there is none by then.
+    /// </summary>
     public async Task<ReplicaStatus?> SettledLeaderAsync(CancellationToken cancellationToken)
     {
         long startedAt = _time.GetTimestamp();
@@ -103,30 +113,41 @@ internal sealed class HostedGroup : IAsyncDisposable
         return leader;
     }
 
-    /// <summary>Null: the group is not led from here, or nobody has looked before.</summary>
+    /// <summary>
+    /// Returns the number of late jobs, or <see langword="null"/> if the leader is not local or no count is available
+    /// yet.
+    /// </summary>
     public int? LateJobs() => Gateway.Leader() is { } leader ? _lateJobs.Read(leader) : null;
 
-    /// <inheritdoc cref="LateJobs"/>
+    /// <summary>
+    /// Returns the statistics of long lock waits, or <see langword="null"/> if the leader is not local or no statistics
+    /// are available yet.
+    /// </summary>
     public LongWaits? LongWaits() => Gateway.Leader() is { } leader ? _longWaits.Read(leader) : null;
 
     /// <summary>
-    /// The group is led from here, has applied all that is committed, and its membership is not changing.
+    /// Returns whether the leader is local, has applied all committed entries, and has no membership change in
+    /// progress.
     /// </summary>
     public bool IsSettledHere() => Gateway.Leader()?.Status is { IsReady: true } status && status.AppliedIndex >= status.CommitIndex
         && status.Membership.ConfState is { VotersOutgoing.Count: 0, Learners.Count: 0 };
 
-    /// <summary>Once it is true it stays so: a silo whose peer fails later serves on through the others.</summary>
+    /// <summary>
+    /// Returns whether this silo has started its peers. The result stays <see langword="true"/>, because a silo whose
+    /// peer fails later keeps serving through the other silos.
+    /// </summary>
     private bool HasTakenPart() => _hasTakenPart || (_hasTakenPart = !Host.AwaitsPeers(View()));
 
     public GroupView View() => GroupView.Of(Number, Peers, Others);
 
-    /// <summary>Of the other groups of the cluster.</summary>
+    /// <summary>Returns the views of the cluster's other groups.</summary>
     public IEnumerable<GroupView> ViewOthers() => _all.Groups.Where(other => other != this).Select(other => other.View());
 
     public LeaderTransfer TransferLeader(TimeSpan limit) => new(Gateway, View, Others, limit, _time);
 
     /// <summary>
-    /// Transfers leadership if it is here. To be called while the other peers are still reachable (rule 26).
+    /// Transfers leadership to another peer if the leader is local. Call this method while the other peers are still
+    /// reachable (rule 26).
     /// </summary>
     public async Task TransferLeaderAsync(TimeSpan limit)
     {
@@ -137,9 +158,9 @@ internal sealed class HostedGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// Commits the log time if the leader is here and anything could expire: after a restart of all peers only the log says
-    /// how late it was (rule 10). Without a quorum leases merely last longer, so this gives up after
-    /// <paramref name="limit"/>.
+    /// Commits the current log time if the leader is local and anything can expire. After all peers restart, the log is
+    /// the only source of the log time (rule 10). The method stops waiting after <paramref name="limit"/>, because
+    /// failing only makes leases last longer.
     /// </summary>
     public async Task RecordTimeAsync(TimeSpan limit)
     {
@@ -149,7 +170,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// For a process that has all peers: if none knows a leader, the one with the longest log campaigns at once.
+    /// Makes the peer with the longest log campaign immediately if no peer knows a leader. Use this method only in a
+    /// process that runs all peers.
     /// </summary>
     public void BeginElection()
     {
@@ -160,8 +182,8 @@ internal sealed class HostedGroup : IAsyncDisposable
         }
     }
 
-    /// <summary>The set of peers that run here has changed.</summary>
-    /// <param name="running">Returns them; called by one thread at a time.</param>
+    /// <summary>Updates the list of local peers after it has changed.</summary>
+    /// <param name="running">Returns the running peers. It is called by one thread at a time.</param>
     public void Attach(Func<IEnumerable<PeerLoop>> running)
     {
         lock (_attaching)
@@ -172,21 +194,21 @@ internal sealed class HostedGroup : IAsyncDisposable
         Changed();
     }
 
-    /// <summary>Something that is known here of the group has changed. Never blocks.</summary>
+    /// <summary>Signals that the local view of the group has changed. Never blocks.</summary>
     public void Changed()
     {
         Interlocked.Increment(ref _version);
         PeerStatusChanged();
     }
 
-    /// <summary>The status of a peer here may have changed.</summary>
+    /// <summary>Signals that the status of a local peer may have changed.</summary>
     public void PeerStatusChanged() => _all.GroupChanged(Number);
 
-    /// <summary>Takes the next step of a membership change, if there is any. Called by one thread at a time.</summary>
-    /// <returns>Whether to call it again even if nothing changes.</returns>
+    /// <summary>Performs the next step of a pending membership change. Must not be called concurrently.</summary>
+    /// <returns><see langword="true"/> if the method must be called again even if nothing changes.</returns>
     public bool Reconcile()
     {
-        // Also where nobody asks whether the silo is ready.
+        // Update the flag even if no readiness check reads it.
         _ = HasTakenPart();
         return _reconciler.Poll();
     }

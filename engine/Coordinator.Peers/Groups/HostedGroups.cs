@@ -2,10 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// All groups of a process, the same in every host. Invariant: periodic work is done by one loop for all of them, and a
-/// group that has not changed costs nothing.
-/// </summary>
+/// <summary>The host-independent collection of all groups in a process.</summary>
+/// <remarks>
+/// Invariant: a single loop does the periodic work for all groups, and an unchanged group causes no work.
+/// </remarks>
 internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : IAsyncDisposable
 {
     private static readonly TimeSpan ReconcileInterval = TimeSpan.FromMilliseconds(500);
@@ -18,21 +18,21 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     private LeaderBalancer? _balancer;
     private GroupGauges? _gauges;
 
-    /// <summary>The gateways of the groups, by group number.</summary>
+    /// <summary>The gateways, indexed by group number.</summary>
     public IReadOnlyList<GroupGateway> Gateways { get; private set; } = [];
 
-    /// <summary>By number.</summary>
+    /// <summary>The groups, indexed by group number.</summary>
     public IReadOnlyList<HostedGroup> Groups => _groups;
 
-    /// <summary>Whether a linearizable request to any group would be served now.</summary>
+    /// <summary>Whether every group can serve linearizable requests now.</summary>
     public bool IsReady => Gateways.All(gateway => gateway.IsReady);
 
     public SnapshotSlot SnapshotSlot { get; } = new();
 
-    /// <summary>Also called for each group that has changed; must not block.</summary>
+    /// <summary>An optional callback that receives the number of each changed group. It must not block.</summary>
     public Action<int>? OnGroupChanged { get; set; }
 
-    /// <summary>Called once, before any group runs.</summary>
+    /// <summary>Sets the groups. Call this method once, before any group starts.</summary>
     public void SetGroups(IEnumerable<HostedGroup> groups)
     {
         _groups = [.. groups];
@@ -40,31 +40,33 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
         _gauges = new GroupGauges(_groups, time);
     }
 
-    /// <summary>Starts to carry out membership changes, and to tell of a lost quorum.</summary>
+    /// <summary>Starts the loop that performs membership changes and logs quorum loss.</summary>
     public void StartReconciling() => _reconciling = Task.Run(ReconcileAsync);
 
-    /// <summary>Starts to balance leaders over the silos, if there is more than one group.</summary>
+    /// <summary>Starts balancing leaders across the silos if there is more than one group.</summary>
     public void StartBalancing(LeaderBalancerContext own)
     {
         if (count > 1)
             _balancer = new LeaderBalancer(_groups, own, time, log);
     }
 
-    /// <summary>Why the groups are not served from here as they should be; null: they are.</summary>
+    /// <summary>
+    /// Sets the reason why this silo does not serve the groups normally, or clears it with <see langword="null"/>.
+    /// </summary>
     public void Notice(string? notice)
     {
         foreach (GroupGateway gateway in Gateways)
             gateway.Notice = notice;
     }
 
-    /// <summary>Something has happened to the group, or is known of it now. Never blocks.</summary>
+    /// <summary>Signals that the group or this silo's view of it has changed. Never blocks.</summary>
     public void GroupChanged(int group)
     {
         _changed.Add(group);
         OnGroupChanged?.Invoke(group);
     }
 
-    /// <summary>Stops the work on all groups; the host disposes of the groups themselves.</summary>
+    /// <summary>Stops the background work for all groups. The host disposes the groups themselves.</summary>
     public async ValueTask DisposeAsync()
     {
         _gauges?.Dispose();
@@ -74,7 +76,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
             await _balancer.DisposeAsync();
     }
 
-    /// <summary>One timer for all groups that have anything to do; it stops while none has.</summary>
+    /// <summary>Polls all groups that have pending work on a single timer, and sleeps while there are none.</summary>
     private async Task ReconcileAsync()
     {
         var busy = new HashSet<HostedGroup>(_groups);
@@ -93,7 +95,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Each group ends what it has begun.
+            // Each group stops its own work in progress.
         }
     }
 }

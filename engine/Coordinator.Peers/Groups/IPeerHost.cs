@@ -6,73 +6,89 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// What differs between the hosts of a <see cref="HostedGroup"/>: where its peers are stored, and how a new one is made
-/// there. A <i>location</i> is where a peer is stored for good, by the name in its membership record: a silo with a
-/// database of its own, or, where every silo reaches every database, the database.
+/// The host-specific operations of a <see cref="HostedGroup"/>, which determine where peers are stored and how new ones
+/// are created.
 /// </summary>
+/// <remarks>
+/// A <i>location</i> is the permanent storage place of a peer, as named in its membership record. It is a silo if each
+/// silo has its own database, or a database if every silo can reach every database.
+/// </remarks>
 internal interface IPeerHost
 {
     Guid ClusterId { get; }
 
-    /// <summary>The caller that the group's own commands name in the log.</summary>
+    /// <summary>The caller name that the group's internal commands record in the log.</summary>
     string Caller { get; }
 
-    /// <summary>All peers are stored in one database and run in this process.</summary>
+    /// <summary>Whether all peers are stored in one database and run in this process.</summary>
     bool IsAlone { get; }
 
     TimeSpan LeaderTimeout { get; }
 
-    /// <summary>How long a voter must have been lost before it is replaced automatically; null: never.</summary>
+    /// <summary>
+    /// The time after which a lost voter is replaced automatically, or <see langword="null"/> to disable automatic
+    /// replacement.
+    /// </summary>
     TimeSpan? ReplaceLostAfter { get; }
 
     /// <summary>
-    /// Whether this silo, since its start, has yet to take up its part: a peer runs less than before the silo was stopped. To stop another silo
-    /// now could cost the group its quorum.
+    /// Returns whether this silo has yet to resume a peer that it ran before it restarted. Stopping another silo in
+    /// this state could cost the group its quorum.
     /// </summary>
     bool AwaitsPeers(GroupView view);
 
-    /// <summary>How many faults acknowledged writes survive; null: not known now.</summary>
+    /// <summary>
+    /// Returns how many failures acknowledged writes survive, or <see langword="null"/> if this is currently unknown.
+    /// </summary>
     Durability? GetDurability();
 
-    /// <summary>The result of the last check of the database.</summary>
+    /// <summary>Returns the result of the last database health check.</summary>
     DatabaseHealth GetDatabaseHealth();
 
-    /// <summary>Of the other silos that are reached, with a peer or without.</summary>
+    /// <summary>
+    /// Returns the feature level that each other reachable silo supports, whether or not it has a peer.
+    /// </summary>
     IReadOnlyList<SiloLevel> GetSupportedLevels();
 
-    /// <summary>Of the other silos that are reached, those that encrypt secret values.</summary>
+    /// <summary>Returns the key ID of each other reachable silo that encrypts secret values.</summary>
     IReadOnlyList<SiloSecretKey> GetSecretKeys();
 
-    /// <summary>The location of a peer that runs here, or that another silo has reported.</summary>
+    /// <summary>Returns the location of a peer that runs locally or that another silo has reported.</summary>
     string LocationOf(PeerId peer);
 
-    /// <summary>What people call the location.</summary>
+    /// <summary>Returns the display name of a location.</summary>
     string TitleOf(string location);
 
-    /// <summary>Where a new peer is made if the request names no location; empty: nowhere.</summary>
+    /// <summary>
+    /// Returns the location for a new peer when the request specifies none, or an empty string if there is no default.
+    /// </summary>
     string DefaultLocation(GroupMembership membership, PeerId replaced);
 
-    /// <summary>Why no peer can be made there now; null: one can.</summary>
+    /// <summary>
+    /// Returns the reason why no peer can be created at the location now, or <see langword="null"/> if one can be
+    /// created.
+    /// </summary>
     ClusterAnswer? WhyUnusable(string location);
 
-    /// <summary>Calls <see cref="PeerMaker"/> at the location, which may be another silo.</summary>
+    /// <summary>Creates a peer by calling <see cref="PeerMaker"/> at the location, which can be another silo.</summary>
     Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Whether nothing is stored any more of a member that no silo reports. Null: that cannot be found out now, and nothing
-    /// will report it later.
+    /// Returns whether the storage of a member that no silo reports is gone. Returns <see langword="null"/> if this
+    /// cannot be determined now and no later report will reveal it.
     /// </summary>
     ValueTask<bool?> IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken);
 
-    /// <summary>What people are told of a member that no silo reports. Does not block.</summary>
+    /// <summary>Describes a member that no silo reports, for display to operators. Does not block.</summary>
     AbsentPeer DescribeAbsent(MemberFact member);
 
-    /// <summary>Stops a peer here that has left the group, and whose rows are deleted.</summary>
+    /// <summary>Stops a local peer that has left the group and whose rows have been deleted.</summary>
     Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken);
 
-    /// <summary>Called at the beginning of each pass of the <see cref="MembershipReconciler"/>.</summary>
+    /// <summary>Called at the start of each pass of the <see cref="MembershipReconciler"/>.</summary>
     void BeforeReconciling(GroupView view);
 }
 
-/// <param name="Key">The id of the key that the silo encrypts with.</param>
+/// <summary>Identifies the key with which a silo encrypts secret values.</summary>
+/// <param name="Key">The key ID.</param>
 internal readonly record struct SiloSecretKey(string Silo, uint Key);

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Tells the operator when groups have lost their quorum, with who is missing, and when all have one again: once each, however many groups
-/// and peers it is about. Elections are over sooner, and not told.
+/// Logs when groups lose their quorum, with the missing members, and when all groups have regained it. Each event is
+/// logged once, regardless of the number of groups and peers. Normal elections are too short to be logged.
 /// </summary>
 internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {
@@ -15,7 +15,8 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     private readonly HashSet<HostedGroup> _told = [];
     private long _begun;
 
-    /// <returns>Whether to look again even if nothing changes.</returns>
+    /// <summary>Checks whether the group has a quorum.</summary>
+    /// <returns><see langword="true"/> if the group must be checked again even if nothing changes.</returns>
     public bool Look(HostedGroup group)
     {
         if (!group.Gateway.IsReady)
@@ -25,7 +26,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         }
         if (RestsAlone(group))
         {
-            // It has to ask them for the answer, and finds out.
+            // A linearizable read forces the leader to contact its followers and detect the loss of quorum.
             Query question = new() { GetSession = new GetSession { SessionId = 1 }, Identity = new Identity { Operator = true } };
             _ = group.Gateway.QueryAsync(question, CancellationToken.None);
             return true;
@@ -36,11 +37,13 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         return false;
     }
 
-    /// <summary>To be called when all have been looked at.</summary>
-    /// <param name="groups">How many there are.</param>
+    /// <summary>
+    /// Logs the groups that have newly lost their quorum. Call this method after all groups have been checked.
+    /// </summary>
+    /// <param name="groups">The total number of groups.</param>
     public void Tell(int groups)
     {
-        // Nobody knows the members of a group that is yet to be founded.
+        // Skip groups that have not been bootstrapped yet, whose members are unknown.
         HostedGroup[] lost = [.. _since.Where(one => !_told.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
             && one.Key.View().Members.Count > 0).Select(one => one.Key)];
         if (lost.Length == 0)
@@ -51,10 +54,13 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         string[] missing = [.. lost.SelectMany(group => FindMissing(group.View())).Distinct().Order(StringComparer.Ordinal)];
         HostLog.QuorumLost(
             log, lost.Length, groups,
-            missing.Length == 0 ? "no peer, but they don't agree on a leader" : string.Join(", ", missing.Take(NamedMax)) + (missing.Length > NamedMax ? ", …" : ""));
+            missing.Length == 0 ? "none, but the peers do not agree on a leader" : string.Join(", ", missing.Take(NamedMax)) + (missing.Length > NamedMax ? ", …" : ""));
     }
 
-    /// <summary>A leader that rests hears nothing of its followers' end, and would be taken for one with a quorum.</summary>
+    /// <summary>
+    /// Returns whether the local leader is quiesced while too few voters are available. A quiesced leader does not
+    /// notice that its followers are gone and still appears to have a quorum.
+    /// </summary>
     private static bool RestsAlone(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;
 
@@ -62,5 +68,5 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         from member in view.Members
         let fact = view.FactOf(member)
         where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusReport.Runs(fact))
-        select $"{(member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} ({(fact is null ? "not heard" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
+        select $"{(member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} ({(fact is null ? "unreachable" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
 }

@@ -1,29 +1,35 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Decides which leaderships a silo gives to others, so that all silos lead about as many groups. Pure. Invariants: of
-/// silos that know the same, only one gives any away; a difference of one stays; no silo is given so many at once that it
-/// would have to give some back, even if two silos give it some at the same time without knowing of each other.
+/// Decides which leaderships a silo transfers so that all silos lead about the same number of groups. This type is
+/// pure.
 /// </summary>
+/// <remarks>
+/// Invariants: among silos with the same view, only one transfers leaderships. A difference of one group is tolerated.
+/// No silo receives so many leaderships at once that it must return some, even if two silos transfer to it
+/// concurrently.
+/// </remarks>
 internal static class LeaderBalancePlanner
 {
     private const int DifferenceMin = 2;
 
     /// <summary>
-    /// One part in this many of the difference is moved at once: what is known of the other silos may be old.
+    /// The divisor that limits how much of the difference is moved in one pass, because the view of the other silos can
+    /// be stale.
     /// </summary>
     private const int PartAtOnce = 4;
 
-    /// <param name="own">The silo that decides.</param>
-    /// <param name="led">How many groups each available silo leads, this one included.</param>
+    /// <summary>Plans the leadership transfers of one silo.</summary>
+    /// <param name="own">The silo that is planning.</param>
+    /// <param name="led">The number of groups that each available silo leads, including this silo.</param>
     /// <param name="unknown">
-    /// How many groups have no known leader. They count for whichever silo would receive a leader.
+    /// The number of groups without a known leader. They are counted for the receiving silo.
     /// </param>
-    /// <param name="movable">Groups that another silo could lead at once.</param>
+    /// <param name="movable">The groups that another silo could lead immediately.</param>
     public static LeaderBalancePlan Plan(
         string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<MovableGroup> movable)
     {
-        // Only the silo that leads most gives any away: two at a time would both fill the same silo.
+        // Only the silo that leads the most groups transfers any. Two silos would both transfer to the same target.
         string? giver = movable
             .Where(group => led.TryGetValue(group.Leader, out int mine)
                 && group.Silos.Any(silo => led.TryGetValue(silo, out int theirs) && mine - theirs - unknown >= DifferenceMin))
@@ -65,13 +71,16 @@ internal static class LeaderBalancePlanner
     }
 }
 
-/// <param name="Leader">The silo that leads it.</param>
-/// <param name="Silos">Those that have a voter of it.</param>
+/// <summary>A group whose leadership can be transferred.</summary>
+/// <param name="Leader">The silo that leads the group.</param>
+/// <param name="Silos">The silos that have a voter of the group.</param>
 internal sealed record MovableGroup(int Group, string Leader, IReadOnlyCollection<string> Silos);
 
-/// <param name="IsUneven">Some silo has leaders to give away; if not this one, another.</param>
-/// <param name="Steps">The moves of this silo, in order.</param>
+/// <summary>The result of leader balancing for one silo.</summary>
+/// <param name="IsUneven">Whether this or another silo has leaderships to transfer.</param>
+/// <param name="Steps">The transfers of this silo, in order.</param>
 internal sealed record LeaderBalancePlan(bool IsUneven, IReadOnlyList<LeaderMove> Steps);
 
-/// <param name="Difference">How many groups more the giving silo leads, at least.</param>
+/// <summary>A transfer of a group's leadership to a silo.</summary>
+/// <param name="Difference">A lower bound on how many more groups the source silo leads than the target.</param>
 internal readonly record struct LeaderMove(int Group, string Silo, int Difference);

@@ -5,14 +5,18 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Moves leaders from this silo to silos that lead fewer groups: a few at a time, then it looks at the result. Invariants:
-/// nothing moves while any group lacks a voter or a learner lags, since leaders have more urgent work then; and a silo is
-/// counted by what it reports itself, so it gets no more leaders before it reports those that it was given.
+/// Moves leaders from this silo to silos that lead fewer groups. It moves a few at a time and then checks the result.
 /// </summary>
+/// <remarks>
+/// Invariants: no leader moves while any group lacks a voter or has a lagging learner, because recovery has priority.
+/// Each silo is counted by its own reports, so it receives no more leaders until it has reported those that it already
+/// received.
+/// </remarks>
 internal sealed class LeaderBalancer : IAsyncDisposable
 {
     /// <summary>
-    /// While leaders move, this silo may be the next to give some away: it checks this many times as often.
+    /// The factor by which checks become more frequent while leaders are moving, because this silo may be the next to
+    /// transfer some.
     /// </summary>
     private const int LooksWhileMoving = 10;
 
@@ -51,7 +55,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
                 if (before is { Plan.IsUneven: false } && before.IsUpToDate(_silo, _groups))
                     continue;
                 LeaderDistribution? now = LeaderDistribution.At(_silo, _groups);
-                // Uneven twice in a row: a leader that was elected a moment ago is not moved.
+                // Act only if two consecutive checks find an imbalance, so that a newly elected leader is not moved.
                 bool goesOn = now is { Plan.IsUneven: true } && before is { Plan.IsUneven: true };
                 bool isMoving = goesOn && (await MoveAsync(now!.Plan.Steps) | now.DiffersFrom(before!));
                 pause = isMoving ? _silo.Interval / LooksWhileMoving
@@ -61,15 +65,15 @@ internal sealed class LeaderBalancer : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // A transfer that has begun completes without this silo.
+            // A transfer that has started completes without this silo.
         }
     }
 
-    /// <summary>Random, so that silos do not act at the same time, nor keep repeating the same pattern.</summary>
+    /// <summary>Adds jitter to a delay, so that silos do not act simultaneously or repeat the same pattern.</summary>
     private static TimeSpan Drawn(TimeSpan pause) => pause * (0.8 + (0.4 * Random.Shared.NextDouble()));
 
-    /// <summary>Moves one leader after another, and stops at the first that is not confirmed.</summary>
-    /// <returns>Whether any was moved.</returns>
+    /// <summary>Moves leaders one at a time, and stops at the first transfer that is not confirmed.</summary>
+    /// <returns><see langword="true"/> if any leader was moved.</returns>
     private async Task<bool> MoveAsync(IReadOnlyList<LeaderMove> steps)
     {
         bool any = false;

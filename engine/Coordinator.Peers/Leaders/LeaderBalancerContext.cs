@@ -2,9 +2,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Grains;
 
-/// <summary>What a host tells the <see cref="LeaderBalancer"/> about the silos.</summary>
-/// <param name="Interval">Between two checks.</param>
-/// <param name="AvailableSilos">Silos that could lead a group now, this one included.</param>
-/// <param name="SiloOf">The silo on which a member of a group runs; null: not known.</param>
+/// <summary>The information about silos that a host provides to the <see cref="LeaderBalancer"/>.</summary>
+/// <param name="Interval">The time between two checks.</param>
+/// <param name="AvailableSilos">Returns the silos that can lead a group now, including this silo.</param>
+/// <param name="SiloOf">
+/// Returns the silo on which a group member runs, or <see langword="null"/> if it is unknown.
+/// </param>
 internal sealed record LeaderBalancerContext(
     string Id, TimeSpan Interval, Func<IEnumerable<string>> AvailableSilos, Func<HostedGroup, MemberFact, string?> SiloOf);

@@ -1,21 +1,23 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// How many groups each silo led at one moment, and what should move. Only made while no group lacks a voter. Invariant:
-/// any later event that could change a leader makes it out of date.
+/// A point-in-time count of the groups that each silo leads, with the planned transfers. It is computed only while no
+/// group lacks a voter.
 /// </summary>
-/// <param name="Led">How many groups each silo leads that could lead now.</param>
+/// <remarks>Invariant: any later event that can change a leader makes the distribution stale.</remarks>
+/// <param name="Led">The number of groups that each available silo leads.</param>
 internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDictionary<string, int> Led, long Changes)
 {
-    /// <returns>Null: some group lacks a voter, or a learner is behind.</returns>
+    /// <summary>Computes the current distribution.</summary>
+    /// <returns><see langword="null"/> if any group lacks a voter or has a lagging learner.</returns>
     public static LeaderDistribution? At(LeaderBalancerContext silo, IReadOnlyList<HostedGroup> groups)
     {
-        // Read before what it counts: a change in between makes this out of date.
+        // Read the counter first, so that a concurrent change makes the result stale.
         long changes = ChangesOf(groups);
         var led = silo.AvailableSilos().ToDictionary(one => one, _ => 0, StringComparer.Ordinal);
         int unknown = 0;
         var movable = new List<MovableGroup>();
-        // Not always the same group first: one that is never seen to be led by another would keep all others waiting.
+        // Start at a random group. Otherwise, a group whose transfer is never confirmed would block all later groups.
         int first = Random.Shared.Next(groups.Count);
         foreach (HostedGroup group in groups.Skip(first).Concat(groups.Take(first)))
         {
@@ -41,13 +43,14 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
     public bool IsUpToDate(LeaderBalancerContext silo, IReadOnlyList<HostedGroup> groups) => ChangesOf(groups) == Changes
         && silo.AvailableSilos().Order(StringComparer.Ordinal).SequenceEqual(Led.Keys.Order(StringComparer.Ordinal));
 
-    /// <summary>Whether leaders have moved between the two.</summary>
+    /// <summary>Returns whether the leader counts differ from those in <paramref name="other"/>.</summary>
     public bool DiffersFrom(LeaderDistribution other) => Led.Count != other.Led.Count || Led.Except(other.Led).Any();
 
     private static long ChangesOf(IReadOnlyList<HostedGroup> groups) => groups.Sum(group => group.Gateway.Changes);
 
     /// <summary>
-    /// The silo that reports itself as the leader's; null: the last elected leader has not been heard of.
+    /// Returns the silo that reports having the group's leader, or <see langword="null"/> if the latest leader has not
+    /// reported yet.
     /// </summary>
     private static string? LeaderOf(LeaderBalancerContext silo, HostedGroup group, GroupView view) =>
         view.Members.FirstOrDefault(member => member.PeerId == view.Leader.Value) is { } leader

@@ -4,12 +4,12 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// In which order the peers of a group campaign, or take leadership over, where any of them could. The order differs from
-/// group to group, so that the leaders of many groups do not all end up on one silo, nor those of a lost silo on one other.
+/// Defines the order in which equally suitable peers campaign or take over leadership. The order differs between
+/// groups, so that leaders spread across the silos, including after a silo fails.
 /// </summary>
 internal static class LeaderElectionOrder
 {
-    /// <summary>The position of a peer; 0 is first. No two members have the same.</summary>
+    /// <summary>Returns the zero-based position of a peer in the order. Each member has a unique position.</summary>
     public static int Of(PeerId peer, int group, GroupMembership membership)
     {
         int place = membership.Peers.Count(other => other.Id < peer);

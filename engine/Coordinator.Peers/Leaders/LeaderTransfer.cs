@@ -5,19 +5,20 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Transfers leadership from a peer in this process to another one. It repeats the request until another leader is seen,
-/// because a Raft leader gives up a transfer after an election time-out and goes on leading.
+/// Transfers leadership from a local peer to another peer. The request is repeated until a new leader is observed,
+/// because a Raft leader aborts a transfer after an election timeout.
 /// </summary>
-/// <param name="view">What is known of the group now.</param>
-/// <param name="others">Null: the embedded host.</param>
+/// <param name="view">Returns the current view of the group.</param>
+/// <param name="others">The other silos, or <see langword="null"/> in the embedded host.</param>
 internal sealed class LeaderTransfer(
     GroupGateway gateway, Func<GroupView> view, OtherSilos? others, TimeSpan limit, TimeProvider time)
 {
     private static readonly TimeSpan AskAgain = TimeSpan.FromMilliseconds(50);
 
-    /// <param name="wanted">None: the running voter with the longest log.</param>
-    /// <param name="abandoned">Nobody waits any longer: <see cref="OperationCanceledException"/>.</param>
-    /// <returns>Null: done; otherwise why not.</returns>
+    /// <summary>Transfers leadership and waits for the new leader.</summary>
+    /// <param name="wanted">The target peer, or <c>PeerId.None</c> for the running voter with the longest log.</param>
+    /// <param name="abandoned">Cancels the caller's wait with an <see cref="OperationCanceledException"/>.</param>
+    /// <returns><see langword="null"/> on success, or the error response otherwise.</returns>
     public async Task<ClusterAnswer?> ToAsync(PeerId wanted, CancellationToken abandoned)
     {
         long startedAt = time.GetTimestamp();
@@ -41,13 +42,13 @@ internal sealed class LeaderTransfer(
         }
     }
 
-    /// <summary>Whether anybody else could lead now.</summary>
+    /// <summary>Returns whether another peer can take over leadership now.</summary>
     public bool IsPossible(PeerLoop leader) => Target(leader, PeerId.None) is not null;
 
     private static bool IsDone(PeerId leader, PeerId wanted, PeerId? first) =>
         !leader.IsNone && (wanted.IsNone ? first is { } from && leader != from : leader == wanted);
 
-    /// <summary>Null: nobody wanted can lead.</summary>
+    /// <summary>Selects the transfer target, or returns <see langword="null"/> if no matching peer can lead.</summary>
     private PeerId? Target(PeerLoop leader, PeerId wanted)
     {
         GroupView now = view();
@@ -56,9 +57,9 @@ internal sealed class LeaderTransfer(
             .Where(peer => peer.Id != leader.Peer && (wanted.IsNone || peer.Id == wanted)
                 && membership.ConfState.Voters.Contains(peer.Id) && others?.IsStopping(others.SiloOf(peer)) != true)
             .Select(now.FactOf)
-            // A peer that has just lost leadership may still be reported as the leader.
+            // A peer that has just lost leadership can still be reported as the leader.
             .Where(fact => fact is { State: "follower" or "candidate" or "leader" })
-            // Of two with equally long logs always the same one is chosen, and not the same in each group.
+            // Break ties deterministically, but differently for each group.
             .OrderByDescending(fact => fact!.LastIndex)
             .ThenBy(fact => LeaderElectionOrder.Of(PeerStatusReport.IdOf(fact!), now.Group, membership))
             .Select(fact => (PeerId?)PeerStatusReport.IdOf(fact!))
@@ -69,18 +70,18 @@ internal sealed class LeaderTransfer(
     {
         GroupMembership membership = leader.Status.Membership;
         if (wanted.IsNone)
-            return PeerAdministrator.Refused(ErrorCode.PeerChangeRefused, "No other voter runs that could lead.");
+            return PeerAdministrator.Refused(ErrorCode.PeerChangeRefused, "Leadership cannot be transferred because no other voter is running.");
         if (membership.Find(wanted) is not { } peer)
-            return PeerAdministrator.Refused(ErrorCode.PeerNotFound, $"There is no peer {wanted} in the group.");
+            return PeerAdministrator.Refused(ErrorCode.PeerNotFound, $"Peer {wanted} is not a member of the group.");
         if (!membership.ConfState.Voters.Contains(wanted))
-            return PeerAdministrator.Refused(ErrorCode.PeerNotFound, $"Peer {wanted} is a learner: it cannot lead.");
-        string state = view().FactOf(peer)?.State ?? "not reached";
-        return PeerAdministrator.Refused(ErrorCode.PeerChangeRefused, $"Peer {wanted} is {state}: it cannot lead.");
+            return PeerAdministrator.Refused(ErrorCode.PeerNotFound, $"Peer {wanted} cannot become the leader because it is a learner.");
+        string state = view().FactOf(peer)?.State ?? "unreachable";
+        return PeerAdministrator.Refused(ErrorCode.PeerChangeRefused, $"Peer {wanted} cannot become the leader because it is {state}.");
     }
 
     private static ClusterAnswer TooLate(PeerId wanted, PeerId leader) => leader.IsNone
-        ? PeerAdministrator.Refused(ErrorCode.NoQuorum, "The group has no leader now.")
+        ? PeerAdministrator.Refused(ErrorCode.NoQuorum, "The group currently has no leader.")
         : PeerAdministrator.Refused(
             ErrorCode.OutcomeUnknown,
-            $"{(wanted.IsNone ? "Another peer" : $"Peer {wanted}")} does not lead yet: peer {leader} does. It may still come to it.");
+            $"{(wanted.IsNone ? "Another peer" : $"Peer {wanted}")} did not become the leader in time, and peer {leader} is the leader now. The transfer may still complete.");
 }

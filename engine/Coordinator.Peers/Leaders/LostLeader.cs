@@ -5,16 +5,16 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// What a follower does when its leader's silo is gone (rule 26): it forgets the leader and campaigns, each follower a
-/// little later than the one before it. Two that campaign at once could split the vote, and the group would be without a
-/// leader for another election time-out.
+/// Makes a follower forget its leader and campaign when the leader's silo is gone (rule 26). The followers campaign at
+/// staggered times, because a split vote would leave the group without a leader for another election timeout.
 /// </summary>
 internal static class LostLeader
 {
     private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(150);
     private static readonly TimeSpan JitterMax = TimeSpan.FromMilliseconds(30);
 
-    /// <param name="isUp">Whether a member runs, and so may campaign too.</param>
+    /// <summary>Makes the follower forget the leader, and schedules its campaign.</summary>
+    /// <param name="isUp">Returns whether a member is running and can therefore also campaign.</param>
     public static void Forget(PeerLoop follower, PeerId leader, Func<PeerRecord, bool> isUp, TimeProvider time)
     {
         ReplicaStatus status = follower.Status;
@@ -30,7 +30,10 @@ internal static class LostLeader
     private static int TurnOf(PeerId peer, PeerLoop follower, ReplicaStatus status) =>
         LeaderElectionOrder.Of(peer, follower.Key.Group, status.Membership);
 
-    /// <summary>A peer that has stopped meanwhile ignores the request.</summary>
+    /// <summary>
+    /// Campaigns after the delay if there is still no leader. A peer that has stopped in the meantime ignores the
+    /// request.
+    /// </summary>
     private static async Task CampaignAsync(PeerLoop follower, TimeSpan delay, TimeProvider time)
     {
         await Task.Delay(delay, time);

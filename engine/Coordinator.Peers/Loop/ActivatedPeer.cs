@@ -3,8 +3,12 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>A peer whose storage a new activation has taken over; its <see cref="PeerLoop"/> starts from this.</summary>
-/// <param name="Loaded">What is stored, as read by an activation that has committed (rule 2).</param>
-/// <param name="Evidence">What the storage is compared with before the peer takes part. Read before the activation.</param>
-/// <param name="Witness">Where later evidence is written; null: nowhere.</param>
+/// <summary>
+/// A peer whose storage a new activation has taken over. It is the starting point of a <see cref="PeerLoop"/>.
+/// </summary>
+/// <param name="Loaded">The stored state, read after the activation committed (rule 2).</param>
+/// <param name="Evidence">
+/// The evidence that the storage is checked against before the peer participates. It is read before the activation.
+/// </param>
+/// <param name="Witness">The durability marker to update, or <see langword="null"/> if there is none.</param>
 internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence, IWitness? Witness);

@@ -6,34 +6,39 @@ using Google.Protobuf;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// An <see cref="Envelope"/> on its way to another process. Invariant: what is read is an envelope that a peer could
-/// have sent, or it is refused by name; bytes from outside throw nothing.
-/// </summary>
+/// <summary>Encodes and decodes an <see cref="Envelope"/> for transport between processes.</summary>
+/// <remarks>
+/// Invariant: decoding returns either an envelope that a peer could have sent or a description of the problem.
+/// Untrusted input never causes an exception.
+/// </remarks>
 public static class EnvelopeCodec
 {
     private static readonly MessageParser<PeerEnvelope> Parser = PeerEnvelope.Parser.WithDiscardUnknownFields(true);
 
     public static byte[] Encode(Envelope envelope) => ToWire(envelope).ToByteArray();
 
-    /// <param name="problem">Null, or what is wrong.</param>
-    /// <returns>Null if it is refused.</returns>
+    /// <summary>Decodes and validates an envelope.</summary>
+    /// <param name="problem">The reason why the input was rejected, or <see langword="null"/>.</param>
+    /// <returns>The envelope, or <see langword="null"/> if the input is invalid.</returns>
     public static Envelope? Decode(ReadOnlySpan<byte> bytes, out string? problem)
     {
         if (UntrustedMessage.TryParse(Parser, bytes, out problem) is { } envelope)
             return EnvelopeReader.Read(envelope, out problem);
-        problem = $"No envelope: {problem}";
+        problem = $"The data is not a valid envelope: {problem}";
         return null;
     }
 
-    /// <summary>What <paramref name="envelope"/> is in a frame. Shares its bytes, which nobody changes.</summary>
-    /// <param name="withSnapshotData">False: the snapshot's data travels apart from it.</param>
-    /// <exception cref="ArgumentException">A message that a peer only sends to itself.</exception>
+    /// <summary>
+    /// Converts <paramref name="envelope"/> to its wire form. The result shares the envelope's buffers, which are never
+    /// modified.
+    /// </summary>
+    /// <param name="withSnapshotData"><see langword="false"/> if the snapshot data is sent separately.</param>
+    /// <exception cref="ArgumentException">The message type is local to a peer.</exception>
     public static PeerEnvelope ToWire(Envelope envelope, bool withSnapshotData = true)
     {
         ArgumentNullException.ThrowIfNull(envelope);
         if (envelope.Message.Type.IsLocal())
-            throw new ArgumentException($"{envelope.Message.Type} stays within its peer.", nameof(envelope));
+            throw new ArgumentException($"A message of type {envelope.Message.Type} is local to its peer and cannot be sent.", nameof(envelope));
         return new PeerEnvelope
         {
             Group = envelope.Group,
@@ -54,7 +59,7 @@ public static class EnvelopeCodec
         };
     }
 
-    /// <summary>What a frame holds, if a peer could have sent it.</summary>
+    /// <summary>Converts an envelope from its wire form, or returns <see langword="null"/> if it is invalid.</summary>
     public static Envelope? FromWire(PeerEnvelope wire, out string? problem) => EnvelopeReader.Read(wire, out problem);
 
     private static PeerMessage ToWire(Message message, long clockUs, bool withSnapshotData)

@@ -5,14 +5,15 @@ using Coordinator.Replica;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Reads an envelope that came from another process. Only what no peer ever sends is refused here; what an envelope
-/// means, and whether its sender may say so, is the replica's to judge.
+/// Validates and converts an envelope from another process. It rejects only malformed envelopes that no peer would
+/// send. The replica checks the meaning of an envelope and the authority of its sender.
 /// </summary>
 internal static class EnvelopeReader
 {
     private const int StorageIdBytes = 16;
 
-    /// <returns>Null if it is refused; then <paramref name="problem"/> says why.</returns>
+    /// <summary>Validates and converts an envelope.</summary>
+    /// <returns>The envelope, or <see langword="null"/> with the reason in <paramref name="problem"/>.</returns>
     public static Envelope? Read(PeerEnvelope wire, out string? problem)
     {
         ArgumentNullException.ThrowIfNull(wire);
@@ -33,15 +34,15 @@ internal static class EnvelopeReader
     private static string? Problem(PeerEnvelope wire)
     {
         if (wire.Message is not { } message)
-            return "An envelope holds no message.";
+            return "The envelope contains no message.";
         if (wire.StorageId.Length != StorageIdBytes)
-            return $"A storage id has {StorageIdBytes} bytes, not {wire.StorageId.Length}.";
+            return $"The storage ID must have {StorageIdBytes} bytes, but has {wire.StorageId.Length}.";
         if (!IsPeer(wire.From) || !IsPeer(wire.To))
-            return $"An envelope goes from a peer to a peer, not from {wire.From} to {wire.To}.";
+            return $"The envelope's sender ({wire.From}) or receiver ({wire.To}) is not a valid peer ID.";
         if (wire.Group < 0 || wire.Epoch < 0 || wire.ReceiverEpoch < 0 || wire.CommitIndex < 0 || wire.CommitTerm < 0
             || wire.SupportedLevel < 0 || wire.CheckIndex < 0 || wire.PromisedWriteSeq < 0)
         {
-            return "An envelope has a negative number.";
+            return "The envelope contains a negative number.";
         }
 
         return Problem(message) ?? SeenProblem(wire) ?? EntryProblem(message) ?? SnapshotProblem(message);
@@ -50,14 +51,14 @@ internal static class EnvelopeReader
     private static string? Problem(PeerMessage message)
     {
         if (message.Type is < 0 or > byte.MaxValue || !Enum.IsDefined((MessageType)message.Type))
-            return $"There is no message type {message.Type}.";
+            return $"Unknown message type {message.Type}.";
         if (((MessageType)message.Type).IsLocal())
-            return $"{(MessageType)message.Type} stays within its peer.";
+            return $"A message of type {(MessageType)message.Type} is local to its peer and cannot be sent.";
         if (!IsPeerOrNone(message.To) || !IsPeerOrNone(message.From) || !IsPeerOrNone(message.Vote))
-            return "A message names what is no peer.";
+            return "The message contains an invalid peer ID.";
         return message.Term < 0 || message.LogTerm < 0 || message.Index < 0 || message.Commit < 0 || message.RejectHint < 0
             || message.ClockUs < 0
-            ? "A message has a negative number."
+            ? "The message contains a negative number."
             : null;
     }
 
@@ -68,12 +69,12 @@ internal static class EnvelopeReader
         {
             LogEntry entry = message.Entries[i];
             if (entry.Type is < 0 or > byte.MaxValue || !Enum.IsDefined((EntryType)entry.Type))
-                return $"There is no entry type {entry.Type}.";
+                return $"Unknown entry type {entry.Type}.";
             if (entry.Term < 0 || entry.Index < 0)
-                return "An entry has a negative number.";
-            // Else the log would be given a hole, and would stop the peer.
+                return "An entry contains a negative number.";
+            // Non-consecutive entries would leave a gap in the log and stop the peer.
             if (isAppend && entry.Index - message.Index != i + 1)
-                return $"Entry {entry.Index} stands at place {i + 1} after index {message.Index}.";
+                return $"The entries are not consecutive. Entry {entry.Index} is at position {i + 1} after index {message.Index}.";
         }
         return null;
     }
@@ -81,26 +82,26 @@ internal static class EnvelopeReader
     private static string? SeenProblem(PeerEnvelope wire)
     {
         if ((wire.Message.Type == (int)MessageType.StorageAnswer) != (wire.StorageSeen is not null))
-            return "What was seen of storage belongs in a message of its own type, and in no other.";
+            return "A storage report is required in a storage response and is not allowed in any other message.";
         if (wire.StorageSeen is not { } seen)
             return null;
         if (seen.Epoch < 0 || seen.WriteSeq < 0 || seen.AppliedIndex < 0)
-            return "What was seen of storage has a negative number.";
-        return seen.Voters.Concat(seen.VotersOutgoing).All(IsPeer) ? null : "A voter is no peer.";
+            return "The storage report contains a negative number.";
+        return seen.Voters.Concat(seen.VotersOutgoing).All(IsPeer) ? null : "The storage report contains an invalid voter ID.";
     }
 
     private static string? SnapshotProblem(PeerMessage message)
     {
         if ((message.Type == (int)MessageType.Snap) != (message.Snapshot is not null))
-            return "A snapshot belongs in a message of its own type, and in no other.";
+            return "A snapshot is required in a snapshot message and is not allowed in any other message.";
         if (message.Snapshot is not { } snapshot)
             return null;
         if (snapshot.ConfState is not { } members)
-            return "A snapshot says nothing of its group's members.";
+            return "The snapshot contains no group membership.";
         if (snapshot.Index < 0 || snapshot.Term < 0)
-            return "A snapshot has a negative number.";
+            return "The snapshot contains a negative number.";
         return members.Voters.Concat(members.Learners).Concat(members.VotersOutgoing).Concat(members.LearnersNext)
-            .All(IsPeer) ? null : "A member is no peer.";
+            .All(IsPeer) ? null : "The snapshot contains an invalid member ID.";
     }
 
     private static StorageAnswer Read(StorageSeen wire) => new(

@@ -4,19 +4,30 @@ using Coordinator.Replica;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Stands between a peer and its transport, and saves messages of which the next one tells the same: the append without entries that
-/// tells of a commit, and a follower's first answer in a read round. With their answers they are half of all. While the next one has come
-/// soon each time, such a message is held back for it. Invariants: messages to one peer keep their order; one is left out only for a later
-/// one of its type; so to Raft it is a message that was late or lost. For the turns of one loop alone.
+/// Reduces a peer's outgoing traffic by briefly delaying messages that the next message makes redundant. These are the
+/// empty append that announces a commit and a follower's provisional response in a read round. Together with their
+/// responses, they are half of all messages.
 /// </summary>
-/// <param name="send">Carries an envelope to another peer.</param>
-/// <param name="wake">Has the loop make a turn; called by a timer.</param>
+/// <remarks>
+/// A message is delayed only while follow-up messages keep arriving quickly. Only the turns of one peer loop may use an
+/// instance.
+/// <para>Invariants: messages to one peer keep their order, and a message is dropped only in favor of a later one of
+/// the same type. To Raft, this looks like a late or lost message.</para>
+/// </remarks>
+/// <param name="send">Sends an envelope to another peer.</param>
+/// <param name="wake">Triggers a turn of the loop. It is called from a timer.</param>
 internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvider time) : IDisposable
 {
-    /// <summary>How long a message waits for the next one. The timer is not set anew for each, so it may leave after twice as long.</summary>
+    /// <summary>
+    /// How long a message waits for a follow-up. The timer is not reset for each message, so the actual delay can be
+    /// twice as long.
+    /// </summary>
     internal static readonly TimeSpan HoldTime = TimeSpan.FromMilliseconds(4);
 
-    /// <summary>Messages are held only after the next one has come in time this often in a row, so that writes which stand alone are not delayed.</summary>
+    /// <summary>
+    /// The number of consecutive timely follow-ups that are required before messages are held, so that isolated writes
+    /// are not delayed.
+    /// </summary>
     internal const int SeriesMin = 8;
 
     private readonly Dictionary<PeerId, Receiver> _receivers = [];
@@ -33,7 +44,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
             Release(receiver);
         if (mayWait)
         {
-            // Where one takes the place of another, the time counts from the first.
+            // When a message replaces a held message, the hold time still counts from the first one.
             if (receiver.Held is null)
                 (receiver.Type, receiver.Since) = (type, time.GetTimestamp());
             receiver.Held = envelope;
@@ -47,7 +58,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         send(envelope);
     }
 
-    /// <summary>Sends those after which no other is to be expected, or has come in time.</summary>
+    /// <summary>Sends the held messages for which no follow-up is expected or none has arrived in time.</summary>
     public void EndTurn()
     {
         foreach (Receiver receiver in _receivers.Values)
@@ -61,7 +72,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         }
     }
 
-    /// <summary>After the last turn. What is held is sent.</summary>
+    /// <summary>Sends all held messages. Call this method after the last turn.</summary>
     public void Dispose()
     {
         _timer?.Dispose();
@@ -77,7 +88,8 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         send(held);
     }
 
-    // Not anew for each message: to set a timer wakes a thread, which costs nearly as much as the message.
+    // Do not reset the timer for each message. Setting a timer wakes a thread, which costs almost as much as sending
+    // the message.
     private void SetTimer()
     {
         if (Interlocked.Exchange(ref _isTimerSet, 1) != 0)
@@ -96,10 +108,12 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
     {
         public Envelope? Held { get; set; }
 
-        /// <summary>Of the last message that could wait, held or sent.</summary>
+        /// <summary>The type of the last delayable message, whether it was held or sent.</summary>
         public MessageType? Type { get; set; }
 
-        /// <summary>When that was; null: the next one has followed it.</summary>
+        /// <summary>
+        /// The timestamp of the last delayable message, or <see langword="null"/> if its follow-up has arrived.
+        /// </summary>
         public long? Since { get; set; }
 
         public int Series { get; set; }

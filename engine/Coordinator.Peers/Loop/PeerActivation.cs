@@ -6,18 +6,19 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>Takes over the storage of a peer: the same steps in every host.</summary>
+/// <summary>Takes over a peer's storage. All hosts use the same steps.</summary>
 internal static class PeerActivation
 {
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(250);
 
-    /// <param name="limit">How long to wait for a database that is not ready.</param>
-    /// <exception cref="GroupStartException">The peer cannot be activated; the message says why.</exception>
+    /// <summary>Activates a peer and loads its state.</summary>
+    /// <param name="limit">How long to wait for an unavailable database.</param>
+    /// <exception cref="GroupStartException">The peer cannot be activated. The message gives the reason.</exception>
     public static async Task<ActivatedPeer> ActivateAsync(
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, string owner, TimeSpan limit,
         TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
-        // Read before the activation, so that it tells of earlier ones only.
+        // Read the durability marker before activating, so that it describes only earlier activations.
         IWitness? witness = options.Of(key, storageId);
         StorageWitness? known = await ReadAsync(key, witness, log, cancellationToken);
         if (options is { Renews: true, TrustStorage: false } && known is { Moment.Origin: 0, Verdict: null })
@@ -32,17 +33,18 @@ internal static class PeerActivation
         {
             switch (await database.ActivateAsync(key, owner, cancellationToken))
             {
-                // It was renewed, and the answer to that was lost.
+                // The storage was renewed, but the response to that write was lost.
                 case ActivationResult.Activated { Peer.StorageId: var other } when options.Renews && other != storageId:
                     return await ActivateAsync(key, other, database, options, owner, limit, time, log, cancellationToken);
                 case ActivationResult.Activated activated when await RenewAsync(activated.Peer, evidence, database, options, time, log, cancellationToken):
                     break;
                 case ActivationResult.Activated activated:
-                    // The operator trusts the storage: old evidence must not contradict this activation.
+                    // The operator trusts the storage, so delete old evidence that would contradict this activation.
                     if (options.TrustStorage)
                     {
                         await ForgetAsync(key, storageId, options, log, cancellationToken);
-                        // The earlier object would not write again what it has read from the deleted rows.
+                        // Use a new instance, because the old one would skip writing values that it read from the
+                        // deleted rows.
                         witness = options.Of(key, storageId);
                     }
                     return new ActivatedPeer(activated.Peer, evidence, witness);
@@ -51,10 +53,11 @@ internal static class PeerActivation
                     await Task.Delay(Retry, time, cancellationToken);
                     break;
                 case ActivationResult.Corrupt corrupt:
-                    // It runs only to report the damaged row, and takes no part until it is replaced.
+                    // The peer runs only to report the corrupt row. It does not participate in the group and must be
+                    // replaced.
                     return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, witness);
                 case ActivationResult.Missing:
-                    throw new GroupStartException($"Peer {key} is not in its database.");
+                    throw new GroupStartException($"Peer {key} was not found in its database.");
                 case var refused:
                     throw new GroupStartException($"Peer {key} cannot be activated: {refused}");
             }
@@ -86,7 +89,11 @@ internal static class PeerActivation
         }
     }
 
-    /// <returns>Whether the peer is to be activated again: what was loaded is no longer what is stored, or that is not known.</returns>
+    /// <summary>Renews the storage of a single-peer group if its database may have lost data.</summary>
+    /// <returns>
+    /// <see langword="true"/> if the peer must be activated again because the stored state has changed or may have
+    /// changed.
+    /// </returns>
     private static async Task<bool> RenewAsync(
         LoadedPeer loaded, StorageEvidence evidence, PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log,
         CancellationToken cancellationToken)
@@ -100,7 +107,7 @@ internal static class PeerActivation
                 return false;
             await PrepareAsync(renewed.Key, renewed.StorageId, database, options, cancellationToken);
             if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
-                throw new GroupStartException($"Peer {loaded.Key} has been taken over by another silo.");
+                throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
             HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : why, holdBack);
             await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
         }
@@ -113,8 +120,8 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Makes the witness of a peer before its rows. It then vouches for them, so the peer need not wait for silos that have yet
-    /// to join. An existing witness stays as it is: it knows of earlier rows.
+    /// Creates a peer's durability marker before its rows. The marker then confirms the rows, so the peer does not have
+    /// to wait for silos that have not joined yet. An existing marker is kept, because it describes earlier rows.
     /// </summary>
     public static async Task PrepareAsync(
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, CancellationToken cancellationToken)
@@ -123,7 +130,9 @@ internal static class PeerActivation
             await witness.PrepareAsync(await database.ReadMomentAsync(cancellationToken), cancellationToken);
     }
 
-    /// <summary>The same for all first peers of a database, whose moment is read only once.</summary>
+    /// <summary>
+    /// Creates the durability markers of all initial peers in a database, reading the database's identity only once.
+    /// </summary>
     public static async Task PrepareAsync(
         IEnumerable<NewPeer> peers, PeerDatabase database, WitnessOptions options, CancellationToken cancellationToken)
     {
@@ -134,7 +143,7 @@ internal static class PeerActivation
             await options.Of(peer.Key, peer.StorageId)!.PrepareAsync(moment, cancelled));
     }
 
-    /// <summary>Deletes the witness of a peer whose rows are deleted. If that fails it only costs space.</summary>
+    /// <summary>Deletes the durability marker of a peer whose rows were deleted. A failure only wastes space.</summary>
     public static async Task ForgetAsync(
         PeerKey key, Guid storageId, WitnessOptions options, ILogger log, CancellationToken cancellationToken)
     {
@@ -149,7 +158,10 @@ internal static class PeerActivation
         }
     }
 
-    /// <summary>A damaged witness counts as none: then all other voters are asked.</summary>
+    /// <summary>
+    /// Reads the durability marker. An unreadable marker is treated as missing, so the peer checks its storage with all
+    /// other voters instead.
+    /// </summary>
     private static async Task<StorageWitness?> ReadAsync(
         PeerKey key, IWitness? witness, ILogger log, CancellationToken cancellationToken)
     {
@@ -166,8 +178,12 @@ internal static class PeerActivation
         }
     }
 
-    /// <summary>Gives each run of a peer its own random election time-outs.</summary>
-    /// <param name="isShared">All peers store in one database: if it is slow, handing leadership over does not help.</param>
+    /// <summary>
+    /// Returns options with a new random seed, so that each run of a peer has its own election timeouts.
+    /// </summary>
+    /// <param name="isShared">
+    /// Whether all peers share one database. If so, transferring leadership does not help when the database is slow.
+    /// </param>
     public static ReplicaOptions Seeded(ReplicaOptions options, bool isShared) => options with
     {
         StorageBudgetElections = isShared ? 0 : options.StorageBudgetElections,

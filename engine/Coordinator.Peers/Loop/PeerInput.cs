@@ -3,7 +3,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>What can be in the inbox of a <see cref="PeerLoop"/>. A closed set.</summary>
+/// <summary>An item in the inbox of a <see cref="PeerLoop"/>. The nested types are the only cases.</summary>
 internal abstract record PeerInput
 {
     private PeerInput()
@@ -17,19 +17,20 @@ internal abstract record PeerInput
 
     internal sealed record FromPeer(Envelope Envelope) : PeerInput;
 
-    /// <summary>A request of a caller who awaits the answer. Their number is limited.</summary>
+    /// <summary>A request whose caller awaits a response. The number of queued requests is limited.</summary>
     internal abstract record Request : PeerInput
     {
         public abstract void SubmitTo(ReplicaMachine replica);
     }
 
-    /// <param name="Submit">Static, so that a request costs no closure.</param>
+    /// <summary>A request with a typed future.</summary>
+    /// <param name="Submit">A static delegate, so that a request allocates no closure.</param>
     internal sealed record Request<TFuture>(TFuture Future, Action<ReplicaMachine, TFuture> Submit) : Request
     {
         public override void SubmitTo(ReplicaMachine replica) => Submit(replica, Future);
     }
 
-    /// <summary>A call that the loop makes on its replica, in place of a caller in another thread.</summary>
+    /// <summary>A call that the loop makes on its replica on behalf of another thread.</summary>
     internal sealed record Call(Action<ReplicaMachine> Make) : PeerInput;
 
     internal sealed record WriteEnded(long Epoch, WriteOutcome Outcome) : PeerInput;

@@ -10,25 +10,27 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Runs one peer; the only owner of its replica. Requests, messages and results of storage reach it through its inbox. A
-/// turn feeds what waits there to the replica and then executes the effects. Invariant: a turn never awaits, so no slow
-/// caller or database holds up Raft.
+/// Runs one peer and exclusively owns its replica. Requests, messages and storage results arrive through an inbox. Each
+/// turn feeds the queued inputs to the replica and then executes the resulting effects.
 /// </summary>
+/// <remarks>Invariant: a turn never awaits, so a slow caller or database cannot block Raft.</remarks>
 public sealed class PeerLoop : IAsyncDisposable
 {
-    /// <summary>The reason of a peer that has stopped with its silo.</summary>
+    /// <summary>The stop reason of a peer that stopped because its silo is stopping.</summary>
     internal const string OrderlyStop = "The silo stops.";
 
-    /// <summary>The reason of a peer that has stopped because its rows are about to be deleted.</summary>
+    /// <summary>The stop reason of a peer whose rows are about to be deleted.</summary>
     internal const string HasLeft = "It has left the group.";
 
-    /// <summary>Callers' requests waiting in the inbox; one more is refused as overloaded.</summary>
+    /// <summary>The maximum number of requests in the inbox. Further requests are rejected as overloaded.</summary>
     internal const int RequestsMax = 16_384;
 
-    /// <summary>Raft messages waiting in the inbox; one more is dropped, as a network would.</summary>
+    /// <summary>
+    /// The maximum number of Raft messages in the inbox. Further messages are dropped, as on a congested network.
+    /// </summary>
     internal const int MessagesMax = 16_384;
 
-    /// <summary>Inputs to one turn, so that a flood doesn't hold up what came before.</summary>
+    /// <summary>The maximum number of inputs per turn, so that a flood of inputs does not delay earlier ones.</summary>
     private const int BatchMax = 8_192;
 
     private static readonly TimeSpan RollbackTold = TimeSpan.FromMinutes(1);
@@ -53,14 +55,15 @@ public sealed class PeerLoop : IAsyncDisposable
     private int _tickQueued;
 
     /// <summary>
-    /// When it was last logged that an index is missing. Any client can make one up, and must not flood the log.
+    /// The time of the last log message about a caller's index that the group lacks. The message is rate-limited,
+    /// because any client can send an arbitrary index.
     /// </summary>
     private long? _rollbackToldAt;
     private volatile ReplicaStatus _status;
 
-    /// <param name="send">Carries an envelope to another peer, or loses it; must not block.</param>
-    /// <param name="sessionEnded">Told of each session that ended; must not block.</param>
-    /// <param name="leadershipChanged">Told when role, leader or service changed; must not block.</param>
+    /// <param name="send">Sends an envelope to another peer on a best-effort basis. Must not block.</param>
+    /// <param name="sessionEnded">Called for each session that ends. Must not block.</param>
+    /// <param name="leadershipChanged">Called when the role, leader or service state changes. Must not block.</param>
     internal PeerLoop(
         ReplicaOptions options, ActivatedPeer activated, PeerDatabase database, string owner, Action<Envelope> send,
         Action<EndedSession> sessionEnded, Action leadershipChanged, TimeProvider time, ILogger log)
@@ -90,28 +93,36 @@ public sealed class PeerLoop : IAsyncDisposable
 
     internal PeerKey Key => _replica.Key;
 
-    /// <summary>Of its rows; the membership lists the same, or this is no member.</summary>
+    /// <summary>
+    /// The storage ID of the peer's rows. The peer is a member only if the membership lists the same ID.
+    /// </summary>
     internal Guid StorageId { get; }
 
-    /// <summary>Where they are.</summary>
+    /// <summary>The database that stores the peer's rows.</summary>
     internal PeerDatabase Database { get; }
 
-    /// <summary>What it was added for; null: it is one of the first.</summary>
+    /// <summary>The record of why the peer was added, or <see langword="null"/> for an initial peer.</summary>
     internal PeerAddition? Addition { get; set; }
 
-    /// <summary>Where its storage went back in time, its next activation makes it anew, if it is the group's only peer.</summary>
+    /// <summary>
+    /// Whether the next activation renews storage that was rolled back, provided that this is the group's only peer.
+    /// </summary>
     internal bool RenewsStorage { get; init; }
 
-    /// <summary>It has ended for that.</summary>
+    /// <summary>Whether the peer has stopped so that its storage can be renewed.</summary>
     internal bool IsToBeRenewed => RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 };
 
-    /// <summary>Told when there is a new status, from the second turn on at the latest; must not block.</summary>
+    /// <summary>
+    /// Called after each turn publishes a new status, starting no later than the second turn. Must not block.
+    /// </summary>
     internal Action? TurnEnded { get; init; }
 
-    /// <summary>As of the end of the last turn.</summary>
+    /// <summary>The status at the end of the last turn.</summary>
     public ReplicaStatus Status => _status;
 
-    /// <summary>False: the inbox is full, and the message is lost.</summary>
+    /// <summary>
+    /// Queues a Raft message. Returns <see langword="false"/> and drops the message if the inbox is full.
+    /// </summary>
     internal bool TryPost(Envelope envelope)
     {
         if (Interlocked.Increment(ref _messages) <= MessagesMax && _inbox.Writer.TryWrite(new PeerInput.FromPeer(envelope)))
@@ -120,7 +131,9 @@ public sealed class PeerLoop : IAsyncDisposable
         return false;
     }
 
-    /// <summary>False: the inbox is full or closed; nothing will happen.</summary>
+    /// <summary>
+    /// Queues a command. Returns <see langword="false"/> and has no effect if the inbox is full or closed.
+    /// </summary>
     internal bool TryPost(CommandFuture future) => TryPostRequest(future, static (replica, ticket) => ticket.SubmitTo(replica));
 
     internal bool TryPost(QueryFuture future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
@@ -133,13 +146,20 @@ public sealed class PeerLoop : IAsyncDisposable
 
     internal void Post(PeerInput input) => _inbox.Writer.TryWrite(input);
 
-    /// <summary>Has the loop make a call on its replica, which no other thread may touch. Ignored if the peer has stopped.</summary>
+    /// <summary>
+    /// Queues a call on the replica, which only the loop may access. The call is ignored if the peer has stopped.
+    /// </summary>
     internal void Post(Action<ReplicaMachine> call) => Post(new PeerInput.Call(call));
 
-    /// <summary>Stops the peer before its rows are deleted, so that their loss raises no alarm.</summary>
+    /// <summary>
+    /// Stops the peer before its rows are deleted, so that the missing rows are not reported as data loss.
+    /// </summary>
     internal void Retire() => _inbox.Writer.TryWrite(new PeerInput.Halt(ServiceState.Stopped, HasLeft));
 
-    /// <summary>Ends the loop; open requests end with what is known of them. The write in flight is waited for.</summary>
+    /// <summary>
+    /// Stops the loop and waits for the write in flight. Pending requests complete with the outcome that is known so
+    /// far.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         _inbox.Writer.TryWrite(new PeerInput.Halt(ServiceState.Stopped, OrderlyStop));
@@ -164,7 +184,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private void PostTick()
     {
-        // A loop that is behind gets one tick, not a backlog of them.
+        // Queue at most one tick, so that a slow loop does not build up a backlog.
         if (Interlocked.Exchange(ref _tickQueued, 1) == 0)
             _inbox.Writer.TryWrite(PeerInput.Tick.Instance);
     }
@@ -179,8 +199,8 @@ public sealed class PeerLoop : IAsyncDisposable
             }
             catch (Exception broken)
             {
-                // A broken invariant, or bytes that are no command: this peer must not go on (rule 4). Its inbox is still
-                // emptied: whoever waits or still asks is answered.
+                // An invariant was violated or a command could not be parsed, so the peer must stop (rule 4). The loop
+                // keeps draining the inbox, so that pending and new requests get a response.
                 HostLog.PeerBroken(_log, Key.ToString(), broken);
                 Execute(_replica.Break($"{broken.GetType().Name}: {broken.Message}"));
             }
@@ -193,7 +213,7 @@ public sealed class PeerLoop : IAsyncDisposable
         for (int count = 0; count < BatchMax && _inbox.Reader.TryRead(out PeerInput? input); count++)
             Feed(input);
         Execute(_replica.EndTurn());
-        // Only decided here, after a turn: whatever wakes the replica causes a turn, so no tick is missed.
+        // Decide this only after a turn. Anything that wakes the replica causes a turn, so no tick is missed.
         if (_replica.IsQuiesced)
             _ticks.Remove(_tick);
         else
@@ -251,7 +271,8 @@ public sealed class PeerLoop : IAsyncDisposable
             _outgoing.Send(envelope);
         _outgoing.EndTurn();
         _storage.Begin(effects);
-        // Before the answers: a caller that has one must find its effect in the status.
+        // Publish the status before the responses, so that a caller that has a response also sees its effect in the
+        // status.
         ReplicaStatus before = _status;
         _status = _replica.GetStatus();
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
@@ -296,7 +317,10 @@ public sealed class PeerLoop : IAsyncDisposable
             _ = _storage.GuardAsync(SendSnapshotAsync(envelope));
     }
 
-    /// <summary>A large snapshot takes seconds to write: neither this peer nor the link waits for it.</summary>
+    /// <summary>
+    /// Serializes and sends a snapshot in the background. A large snapshot takes seconds and must not block the peer or
+    /// the link.
+    /// </summary>
     private async Task SendSnapshotAsync(Envelope envelope)
     {
         await Task.Run(() => envelope.Message.Snapshot!.Data);

@@ -6,11 +6,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// Executes the storage effects of a replica and posts their results to its inbox. Invariants: at most one write, one epoch
-/// read, one snapshot and one reactivation are in flight; each of them ends with an input, if only with one that stops the
-/// peer.
-/// </summary>
+/// <summary>Executes a replica's storage effects and posts the results to its inbox.</summary>
+/// <remarks>
+/// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Each of them ends by
+/// posting an input, even if that input stops the peer.
+/// </remarks>
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IWitness? witness, string owner, Action<PeerInput> post, TimeProvider time,
     ILogger log)
@@ -52,8 +52,8 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// A fault of the database is an outcome, which the work itself reports. Any other exception stops the peer (rule 4),
-    /// which would otherwise wait for ever for a result.
+    /// Stops the peer if the work throws (rule 4), because the peer would otherwise wait forever for a result. Database
+    /// failures do not throw, because the work reports them as outcomes.
     /// </summary>
     internal async Task GuardAsync(Task work)
     {
@@ -81,7 +81,7 @@ internal sealed class PeerStorageWorker(
     private async Task ReadEpochAsync(long epoch)
     {
         EpochReading? reading = await database.ReadEpochsAsync();
-        // The replica asks again at once. A database that is refused fails at once, and would be asked in a busy loop.
+        // The replica retries immediately, and a rejected database fails immediately. The delay prevents a busy loop.
         if (reading is null)
             await Task.Delay(RetryMin, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         post(new PeerInput.EpochRead(epoch, reading is not null, reading?.EpochOf(key)));
@@ -89,15 +89,17 @@ internal sealed class PeerStorageWorker(
 
     private async Task WriteSnapshotAsync(Task before, SnapshotBytes snapshot)
     {
-        // A snapshot from the leader replaces an own one in progress; their chunks are still written one after the other.
+        // A snapshot from the leader supersedes a local snapshot in progress, but their chunks are still written
+        // sequentially.
         await before;
-        // Not in the peer's turn: a large snapshot takes seconds.
+        // Run outside the peer's turn, because a large snapshot takes seconds.
         long? bytes = await Task.Run(() => Snapshots.WriteAsync(snapshot, _stopping.Token));
         post(new PeerInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
     }
 
     /// <summary>
-    /// Repeats until the record is durable: a new activation must not take part before its witness knows of it.
+    /// Writes the durability marker, retrying until it is durable. A new activation must not participate before the
+    /// marker records it.
     /// </summary>
     private async Task RecordAsync(StorageWitness record)
     {
@@ -107,7 +109,8 @@ internal sealed class PeerStorageWorker(
             try
             {
                 StorageMark held = witness is null ? record.Mark : await witness.WriteAsync(record, _stopping.Token);
-                // Posted first: once the replica hears that the record is durable, it takes part.
+                // Post the conflict first, because the replica starts to participate as soon as it learns that the
+                // marker is durable.
                 if (record.Verdict is null && !record.Mark.Covers(held))
                     post(await ContradictedAsync(record.Mark, held));
                 post(new PeerInput.WitnessRecorded(record.Mark));
@@ -126,9 +129,9 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// The witness holds a mark that this activation does not cover. Whoever wrote it had its epoch committed in the
-    /// database before. If the database has that epoch or a later one, and one later than this activation's, another
-    /// activation has taken over. Otherwise the database has gone back in time.
+    /// Determines why the durability marker is ahead of this activation. The marker's writer committed its epoch to the
+    /// database first. If the stored epoch is at least that epoch and is higher than this activation's, another
+    /// activation has taken over. Otherwise, the database was rolled back.
     /// </summary>
     private async Task<PeerInput> ContradictedAsync(StorageMark own, StorageMark held)
     {
@@ -149,10 +152,12 @@ internal sealed class PeerStorageWorker(
         await Snapshots.DeleteOthersAsync(inForce, _stopping.Token);
     }
 
-    /// <summary>Until the database says for certain who owns the row (rule 4).</summary>
+    /// <summary>
+    /// Retries the reactivation until the database reports definitively which activation owns the row (rule 4).
+    /// </summary>
     private async Task ReactivateAsync(ReactivationRequest request)
     {
-        // The write in doubt must have ended here before its fate is settled there.
+        // The write in doubt must complete locally before the database can settle its outcome.
         await _write;
         ExponentialBackoff backoff = CreateBackoff();
         while (!_stopping.IsCancellationRequested)
@@ -175,7 +180,9 @@ internal sealed class PeerStorageWorker(
         }
     }
 
-    /// <summary>Null: not settled, try again.</summary>
+    /// <summary>
+    /// Converts an activation result to an input, or returns <see langword="null"/> if the activation must be retried.
+    /// </summary>
     private PeerInput? Outcome(ActivationResult result)
     {
         switch (result)
@@ -188,7 +195,7 @@ internal sealed class PeerStorageWorker(
             case ActivationResult.Missing:
                 return Missing();
             case ActivationResult.WentBack wentBack:
-                return new PeerInput.WentBack($"The database went back in time: {wentBack.Detail}.");
+                return new PeerInput.WentBack($"The database was rolled back: {wentBack.Detail}.");
             case ActivationResult.Corrupt corrupt:
                 return new PeerInput.Halt(ServiceState.Quarantined, corrupt.Row);
             case ActivationResult.Unavailable unavailable:
@@ -200,10 +207,10 @@ internal sealed class PeerStorageWorker(
     }
 
     private static PeerInput.Halt TakenOver(long epoch) => new(
-        ServiceState.Stopped, $"Activation {epoch} of this peer has taken over: another silo uses this database. Stop one of them.");
+        ServiceState.Stopped, $"Activation {epoch} has taken over this peer, which means that another server uses the same database. Stop one of the two servers.");
 
     private static PeerInput.Halt Missing() => new(
-        ServiceState.Quarantined, "The peer's row is missing: it comes back only under a new peer id.");
+        ServiceState.Quarantined, "The peer's row is missing from the database. The peer must be replaced by one with a new ID.");
 
     public static ExponentialBackoff CreateBackoff() => new(RetryMin, TimeSpan.FromSeconds(2));
 }

@@ -6,10 +6,15 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>Stores a peer's snapshots, its own and those that the leader sent, and removes what another one has replaced.</summary>
+/// <summary>
+/// Stores a peer's snapshots, whether created locally or received from the leader, and deletes superseded ones.
+/// </summary>
 internal sealed class SnapshotStorer(PeerKey key, PeerDatabase database, TimeProvider time, ILogger log)
 {
-    /// <returns>How many they are; null: not all are known to be durable.</returns>
+    /// <summary>Writes the chunks of a snapshot.</summary>
+    /// <returns>
+    /// The number of bytes written, or <see langword="null"/> if not all chunks are known to be durable.
+    /// </returns>
     public async Task<long?> WriteAsync(SnapshotBytes snapshot, CancellationToken stopping)
     {
         long bytes = 0;
@@ -54,7 +59,7 @@ internal sealed class SnapshotStorer(PeerKey key, PeerDatabase database, TimePro
         }
         catch (Exception problem)
         {
-            // Garbage costs space, not safety: the next switch removes it as well.
+            // Leftover chunks only waste space. They are deleted when the next snapshot takes effect.
             HostLog.SnapshotGarbageKept(log, key.ToString(), problem);
         }
     }

@@ -9,57 +9,68 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Where one peer is the whole group, nobody else can tell what its database has lost: by a fail-over to a standby that lagged, or by a backup that was
-/// restored. So the group begins anew with what is there, as one that is restored from a file does (rule 19). Invariants: no token, revision or epoch
-/// of before is given out again; all sessions, leases and holdings have ended; and nothing is granted until whoever had one must have noticed.
+/// Recovers a single-peer group from possible data loss, such as a failover to a lagging standby or a restored backup.
+/// No other peer can report what was lost, so the group restarts from the remaining data as if it were restored from a
+/// snapshot file (rule 19).
 /// </summary>
 /// <remarks>
-/// <c>pg_upgrade</c> loses nothing, so revisions and their history continue after it. Tokens still jump and grants still
-/// end, because the upgrade erases the evidence of a failover or restore that preceded it.
+/// Invariants: no earlier token, revision or epoch is reissued. All sessions, leases and grants end. Nothing is granted
+/// until all former holders must have detected the loss.
+/// <para><c>pg_upgrade</c> loses no data, so revisions and their history continue after it. Tokens still jump and
+/// grants still end, because the upgrade erases the evidence of any earlier failover or restore.</para>
 /// </remarks>
 internal static class StorageRenewal
 {
     public const string Copied = "The database is a logical copy: it was restored from a dump, replicated logically or created from a template.";
     public const string Upgraded = "The server was upgraded with pg_upgrade.";
 
-    /// <summary>More entries than can be lost, and less than an hour of the microseconds by which first indexes are chosen.</summary>
+    /// <summary>
+    /// An upper bound on the number of lost entries. As an offset to the microsecond-based start index, it is less than
+    /// one hour.
+    /// </summary>
     private const long LostEntriesMax = 1_000_000_000;
 
-    /// <summary>Of elections that were lost.</summary>
+    /// <summary>An upper bound on the number of terms whose elections are missing from the database.</summary>
     private const long LostTermsMax = 1_000_000;
 
-    /// <summary>Whoever held something may have asked for more time than anybody of whom something is left.</summary>
+    /// <summary>
+    /// The minimum grace period. A lost session or lease may have had a longer TTL than any that remains in the data.
+    /// </summary>
     private static readonly TimeSpan HoldBackMin = TimeSpan.FromMinutes(1);
 
-    /// <summary>Why something may be missing of what was stored; null: the database has gone on from where it was.</summary>
-    /// <param name="evidence">Its moment is that of the peer's last activation.</param>
+    /// <summary>
+    /// Returns the reason why stored data may be missing, or <see langword="null"/> if the database's history is
+    /// continuous.
+    /// </summary>
+    /// <param name="evidence">The evidence from the peer's last activation.</param>
     public static string? Why(LoadedPeer loaded, StorageEvidence evidence)
     {
         DatabaseMoment last = evidence.File?.Moment ?? default;
         return evidence.VerdictOn(loaded)
-            ?? (loaded.Moment.System != last.System ? "It is on another PostgreSQL server than before."
-            : loaded.Moment.Timeline != last.Timeline ? "A standby has taken over, or a backup was restored."
+            ?? (loaded.Moment.System != last.System ? "The database is on a different PostgreSQL server than before."
+            : loaded.Moment.Timeline != last.Timeline ? "A standby was promoted, or a backup was restored."
             : last.Origin != 0 && loaded.Moment.Origin != last.Origin ? Copied
             : null);
     }
 
     /// <summary>
-    /// Whether <c>pg_upgrade</c> alone can explain the differences. It assigns a new system identifier, starts at timeline 1
-    /// and keeps the rows. Before PostgreSQL 15 it also changes the database's OID.
+    /// Returns whether <c>pg_upgrade</c> alone can explain the differences. It assigns a new system identifier, starts
+    /// at timeline 1 and keeps the rows. Before PostgreSQL 15, it also changes the database's OID.
     /// </summary>
     public static bool MayBeUpgrade(LoadedPeer loaded, StorageEvidence evidence) =>
         evidence.File?.Moment is { System: not 0 } last && evidence.VerdictOn(loaded) is null
         && loaded.Moment.System != last.System && loaded.Moment.Timeline <= 1
         && (last.Origin == 0 || RowOrigin.HaveSameTransaction(loaded.Moment.Origin, last.Origin));
 
+    /// <summary>Creates the renewed peer and its grace period.</summary>
     /// <param name="isUpgrade">Whether <c>pg_upgrade</c> is the only change to the database.</param>
-    /// <param name="now">By the clock that is ahead.</param>
-    /// <returns>Null: the group has other peers, and they decide.</returns>
-    /// <exception cref="RecoveryException">What is stored is a later program's.</exception>
+    /// <param name="now">The latest time of all known clocks.</param>
+    /// <returns><see langword="null"/> if the group has other peers, which then handle the recovery.</returns>
+    /// <exception cref="RecoveryException">The data was written by a newer version.</exception>
     public static (NewPeer Peer, TimeSpan HoldBack)? Make(LoadedPeer loaded, bool isUpgrade, DateTimeOffset now)
     {
         LogReplay replay = new(new Survivor("the database", Guid.Empty, loaded));
-        // A group's only peer has committed what it has stored.
+        // In a single-peer group, every stored entry is committed.
         replay.ApplyTo(long.MaxValue);
         CoordinationState state = replay.State;
         GroupMembership membership = state.Membership;
@@ -67,7 +78,7 @@ internal static class StorageRenewal
             return null;
         long start = Math.Max(now.ToUnixTimeMilliseconds() * 1000, Math.Max(state.AppliedIndex, state.Revision) + LostEntriesMax);
         Term term = new(loaded.HardState.Term.Value + LostTermsMax);
-        // What witnesses know of the storage before says nothing about this.
+        // Use a new storage ID, so that the durability markers of the old storage no longer apply.
         Guid storageId = GroupBootstrap.RandomId();
         long holdBackUs = Math.Max(
             isUpgrade ? StateContents.Of(state).RemainingHoldUs : LongestHoldUs(state, loaded.Entries), (long)HoldBackMin.TotalMicroseconds);
@@ -82,8 +93,9 @@ internal static class StorageRenewal
     }
 
     /// <summary>
-    /// What was asked for in the lost entries is not known. Programs ask for the same times again and again, so those of the entries that are left count
-    /// too, whether their sessions and leases have ended or not.
+    /// Estimates the longest time for which a grant can still be in use. The TTLs in the lost entries are unknown.
+    /// Applications tend to reuse the same TTLs, so the estimate includes all remaining entries, even those of sessions
+    /// and leases that have ended.
     /// </summary>
     private static long LongestHoldUs(CoordinationState state, IReadOnlyList<Entry> entries)
     {

@@ -2,10 +2,11 @@ using System.Runtime.CompilerServices;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// One timer for all peer loops of a process that have the same tick. Invariants: it runs only while a loop wants ticks, so
-/// a process whose groups all rest does nothing; two ticks never overlap.
-/// </summary>
+/// <summary>A timer that is shared by all peer loops in a process that have the same tick interval.</summary>
+/// <remarks>
+/// Invariants: the timer runs only while a loop is subscribed, so a process whose groups are all quiesced does no work.
+/// Ticks never overlap.
+/// </remarks>
 public sealed class TickSource
 {
     private static readonly ConditionalWeakTable<TimeProvider, Dictionary<TimeSpan, TickSource>> Sources = [];
@@ -24,7 +25,7 @@ public sealed class TickSource
         _period = period;
     }
 
-    /// <summary>The one that all share who go by this clock and have this period.</summary>
+    /// <summary>Returns the shared instance for the given clock and period.</summary>
     public static TickSource Of(TimeProvider time, TimeSpan period)
     {
         Dictionary<TimeSpan, TickSource> sources = Sources.GetOrCreateValue(time);
@@ -36,7 +37,10 @@ public sealed class TickSource
         }
     }
 
-    /// <param name="tick">Called from then on, at most once more after <see cref="Remove"/>; must not block.</param>
+    /// <summary>Subscribes to ticks.</summary>
+    /// <param name="tick">
+    /// The callback, which must not block. It can be called at most once more after <see cref="Remove"/>.
+    /// </param>
     public void Add(Action tick)
     {
         lock (_lock)
@@ -44,7 +48,7 @@ public sealed class TickSource
             if (!_wanted.Add(tick))
                 return;
             _told = null;
-            // Without the execution context of the request that happened to wake a group.
+            // Do not capture the execution context of the request that happened to wake a group.
             using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
             _timer ??= _time.CreateTimer(_ => Tick(), null, _period, _period);
         }
@@ -66,7 +70,7 @@ public sealed class TickSource
 
     private void Tick()
     {
-        // The timer does not wait until the previous tick has ended: a tick that comes too early is skipped.
+        // The timer does not wait for the previous callback, so skip a tick that would overlap it.
         if (Interlocked.Exchange(ref _isTelling, 1) != 0)
             return;
         Action[] told;

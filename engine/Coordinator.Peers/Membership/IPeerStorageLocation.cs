@@ -5,32 +5,42 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>Where new peers of a group can be made: a database, and what runs the peers that are stored in it.</summary>
+/// <summary>
+/// A location where new peers of a group can be created. It consists of a database and the host that runs the peers
+/// stored in it.
+/// </summary>
 internal interface IPeerStorageLocation
 {
     int Group { get; }
 
     Guid ClusterId { get; }
 
-    /// <summary>For messages to people, such as "Silo a".</summary>
+    /// <summary>The display name for messages, such as "Server a".</summary>
     string Title { get; }
 
     PeerDatabase Storage { get; }
 
-    /// <summary>Whether the peer runs and reports what it was added for.</summary>
+    /// <summary>Returns whether the peer is running and reports the purpose for which it was added.</summary>
     bool IsMade(PeerId peer);
 
-    /// <summary>The peer that is stored here and stays, where only one may be; null: none is, or several may be.</summary>
+    /// <summary>
+    /// Returns the existing peer that occupies this location, or <see langword="null"/> if there is none or the
+    /// location allows several peers.
+    /// </summary>
     PeerId? Other(PeerPurpose purpose);
 
-    /// <summary>Called before the rows of the peer are made.</summary>
+    /// <summary>Called before the peer's rows are created.</summary>
     Task PrepareAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken);
 
+    /// <summary>Adds a peer to the location's database.</summary>
     /// <param name="add">
-    /// Receives what to store together with the peer; null: the database already belongs to the cluster.
+    /// Stores the peer. Its argument is the cluster data to store with the peer, or <see langword="null"/> if the
+    /// database already belongs to the cluster.
     /// </param>
     Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken);
 
-    /// <summary>Starts a stored peer if it does not run; from then on it reports what it was added for.</summary>
+    /// <summary>
+    /// Starts a stored peer if it is not running. The peer then reports the purpose for which it was added.
+    /// </summary>
     Task RunAsync(PeerAddition addition, CancellationToken cancellationToken);
 }

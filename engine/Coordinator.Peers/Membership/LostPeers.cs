@@ -4,21 +4,23 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Members that are lost for good: their storage has no rows of them, or they are quarantined. Decides which of them is to
-/// be replaced automatically: one at a time, after the configured time. Only the leader's silo does so, and a new leader
-/// counts the time anew.
+/// Tracks members that are permanently lost because their rows are missing or they are quarantined. It selects them for
+/// automatic replacement one at a time, after the configured delay. Only the leader's silo does this, and a new leader
+/// restarts the delay.
 /// </summary>
 internal sealed class LostPeers(HostedGroup group, TimeProvider time)
 {
-    /// <summary>What a silo reports may be older than what it has just done.</summary>
+    /// <summary>
+    /// The minimum time for which a peer must appear lost, because a silo's reports can lag behind its actions.
+    /// </summary>
     private static readonly TimeSpan SeenMin = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<PeerId, long> _since = [];
 
-    /// <summary>Whether any member was lost at the last update, or may have been.</summary>
+    /// <summary>Whether any member was lost, or possibly lost, at the last update.</summary>
     public bool Any { get; private set; }
 
-    /// <summary>Called in each pass.</summary>
+    /// <summary>Updates the set of lost members. Called on each reconciliation pass.</summary>
     public async Task UpdateAsync(GroupMembership membership, GroupView view, CancellationToken cancellationToken)
     {
         List<PeerId> lost = [];
@@ -39,13 +41,13 @@ internal sealed class LostPeers(HostedGroup group, TimeProvider time)
         Any = isUnsure || lost.Count > 0;
     }
 
-    /// <summary>Whether it certainly was lost at the last update.</summary>
+    /// <summary>Returns whether the peer was definitely lost at the last update.</summary>
     public bool IsLost(PeerId peer) => IsLostFor(peer, group.Host.IsAlone ? TimeSpan.Zero : SeenMin);
 
-    /// <summary>The peer to be replaced now; null: none.</summary>
+    /// <summary>Returns the peer to replace now, or <see langword="null"/> if there is none.</summary>
     public PeerRecord? Next(GroupMembership membership, GroupView view)
     {
-        // One at a time: a learner that is to take a lost peer's place comes first.
+        // Replace one peer at a time. A learner that is waiting to replace a lost peer comes first.
         if (membership.ConfState.Learners.Any(
             learner => membership.Find(learner) is { } one && view.FactOf(one)?.Purpose is not { StaysLearner: true }))
         {

@@ -10,12 +10,15 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Completes membership changes (rules 1, 9). On every silo it deletes what is stored of a peer that has left. On the
-/// leader's it also proposes peers that were made and not proposed, promotes learners that have caught up, puts them in the
-/// place of the peers that they replace, and, where that is configured, replaces lost peers. Each pass derives the next
-/// step from what is stored and reported, so a change that was interrupted continues under any leader. Invariants: a peer
-/// id is never used for a second storage; only the rows of a peer that has left for good are deleted.
+/// Drives membership changes to completion (rules 1, 9). On every silo, it deletes the data of peers that have left. On
+/// the leader's silo, it also proposes newly created peers, promotes learners that have caught up, swaps in
+/// replacements and, if configured, replaces lost peers.
 /// </summary>
+/// <remarks>
+/// Each pass derives the next step from stored and reported state, so an interrupted change resumes under any leader.
+/// <para>Invariants: a peer ID is never reused for different storage. Rows are deleted only after their peer has left
+/// permanently.</para>
+/// </remarks>
 internal sealed class MembershipReconciler : IAsyncDisposable
 {
     private readonly HostedGroup _group;
@@ -37,10 +40,10 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     }
 
     /// <summary>
-    /// Begins a pass, unless one is running or there is nothing to do: nothing has changed, and no step waits for time to
-    /// pass. Called by one thread at a time.
+    /// Starts a pass if none is running and either the group has changed or a step is pending. Must not be called
+    /// concurrently.
     /// </summary>
-    /// <returns>Whether to call it again even if nothing changes.</returns>
+    /// <returns><see langword="true"/> if the method must be called again even if nothing changes.</returns>
     public bool Poll()
     {
         if (_pass.IsCompleted)
@@ -68,16 +71,17 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Whoever is next finds the step again.
+            // The next leader or the next start resumes the step.
         }
         catch (Exception problem)
         {
-            // The database is not available, or the group has lost its leader: the next pass finds the step again.
+            // The database is unavailable, or the group has lost its leader. The next pass retries the step.
             HostLog.ReplacementWaits(_log, _group.Number, problem);
         }
     }
 
-    /// <returns>Whether there is more to do, even if nothing changes.</returns>
+    /// <summary>Runs one reconciliation pass.</summary>
+    /// <returns><see langword="true"/> if work remains even if nothing changes.</returns>
     private async Task<bool> ReconcileAsync()
     {
         await _group.Changing.WaitAsync(_stopping.Token);
@@ -88,7 +92,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             PeerLoop[] departed = [.. _group.Peers.Where(peer => view.HasLeft(peer.Peer, peer.StorageId))];
             foreach (PeerLoop left in departed)
                 await RemoveDepartedAsync(left);
-            // Without a quorum nothing can be changed.
+            // The membership cannot change without a quorum.
             if (_group.SettledLeader() is not { } leader)
                 return departed.Length > 0;
             return leader.Membership.ConfState.VotersOutgoing.Count > 0
@@ -101,8 +105,8 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops a peer that has left the group, and deletes what is stored of it. Its database may be away, and perhaps that is why it
-    /// was replaced: then the next pass tries again, and the group's other changes don't wait for that.
+    /// Stops a peer that has left the group and deletes its data. If its database is unavailable, which may be why it
+    /// was replaced, the next pass retries. Other membership changes do not wait for the deletion.
     /// </summary>
     private async Task RemoveDepartedAsync(PeerLoop left)
     {
@@ -110,7 +114,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         left.Retire();
         try
         {
-            // The rows first: once the peer is released, nothing here remembers that it has rows.
+            // Delete the rows first, because this silo no longer tracks the peer after releasing it.
             await left.Database.RemovePeerAsync(left.Key, left.StorageId, _stopping.Token);
             await _group.Host.ReleasePeerAsync(left, _stopping.Token);
         }
@@ -120,8 +124,10 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         }
     }
 
+    /// <summary>Performs the leader's next membership step.</summary>
     /// <returns>
-    /// Whether there is more to do; with lost peers and learners there is, since time alone may allow the next step.
+    /// <see langword="true"/> if work remains. This includes any lost peer or learner, because elapsed time alone can
+    /// enable the next step.
     /// </returns>
     private async Task<bool> TakeStepAsync(ReplicaStatus leader, GroupView view)
     {
@@ -144,7 +150,9 @@ internal sealed class MembershipReconciler : IAsyncDisposable
                 fact.Purpose is { Replaces: > 0 } purpose && membership.Find(new PeerId(purpose.Replaces)) is not null);
     }
 
-    /// <summary>A peer that was made for the group and is not a member yet.</summary>
+    /// <summary>
+    /// Returns a peer that was created for the group but is not a member yet, or <see langword="null"/>.
+    /// </summary>
     private PeerRecord? Unproposed(GroupMembership membership, GroupView view)
     {
         GroupFact? made = membership.Peers.Count >= Limits.PeersPerGroupMax
@@ -156,15 +164,15 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         return new PeerRecord(id, new Guid(made.StorageId.Span), _group.Host.LocationOf(id));
     }
 
-    /// <summary>Takes the next step for a member that joins or replaces another.</summary>
-    /// <returns>Whether a step was taken.</returns>
+    /// <summary>Performs the next step for a member that is joining or replacing another member.</summary>
+    /// <returns><see langword="true"/> if a step was performed.</returns>
     private async Task<bool> TryFinishAsync(ReplicaStatus leader, PeerRecord peer, GroupView view)
     {
         GroupMembership membership = leader.Membership;
         bool learns = membership.ConfState.Learners.Contains(peer.Id);
         if (learns && _lost.IsLost(peer.Id))
             return await ChangeAsync(new PeerChange { Remove = peer.Id.Value });
-        // Its silo is not reached: what the peer is for is known once it is.
+        // The peer's silo is unreachable, so the purpose of the peer is not known yet.
         if (view.FactOf(peer) is not { } fact)
             return false;
         if (fact.Purpose is null)
@@ -176,8 +184,8 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     }
 
     /// <summary>
-    /// Puts the peer in the place of the other by one joint change. A leader that is to be replaced first hands leadership
-    /// over.
+    /// Swaps the peer for the one that it replaces in a single joint change. If the replaced peer is the leader, it
+    /// transfers leadership first.
     /// </summary>
     private async Task<bool> ReplaceAsync(
         ReplicaStatus leader, PeerRecord peer, PeerId replaced, bool learns, GroupView view)
@@ -223,7 +231,10 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             HostLog.PeerLost(_log, _group.KeyOf(lost.Id), answer.PeerId);
     }
 
-    /// <summary>False: refused, or the outcome is unknown; the next pass finds out.</summary>
+    /// <summary>
+    /// Proposes a membership change. Returns <see langword="false"/> if it was rejected or its outcome is unknown, in
+    /// which case the next pass reevaluates the state.
+    /// </summary>
     private async Task<bool> ChangeAsync(params PeerChange[] changes)
     {
         var command = new Command

@@ -7,13 +7,16 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Adds a peer, on the leader's silo: first its rows, at the location where it is to be stored, then its membership as a
-/// learner (rule 1). Invariant: one nonce adds one peer, however often the request is repeated and wherever an earlier try
-/// was cut short. A peer that was made and not proposed is proposed by the next leader.
+/// Adds a peer from the leader's silo. It first creates the peer's rows at the target location and then adds the peer
+/// to the membership as a learner (rule 1).
 /// </summary>
+/// <remarks>
+/// Invariant: one nonce adds exactly one peer, regardless of retries and interruptions. If a peer was created but not
+/// proposed, the next leader proposes it.
+/// </remarks>
 internal sealed class PeerAdder(HostedGroup group, ILogger log)
 {
-    /// <summary>Called by one at a time.</summary>
+    /// <summary>Creates a peer and proposes it as a learner. Must not be called concurrently.</summary>
     public async Task<ClusterAnswer> AddAsync(GrowGroup request, CancellationToken cancellationToken)
     {
         if (await group.SettledLeaderAsync(cancellationToken) is not { } leader)
@@ -23,7 +26,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         string location = request.Silo.Length > 0 ? request.Silo
             : earlier ?? group.Host.DefaultLocation(membership, new PeerId(request.Replaces));
         if (earlier is not null && earlier != location)
-            return PeerAdministrator.Refused(ErrorCode.RequestMismatch, $"The nonce was used before, for {earlier}.");
+            return PeerAdministrator.Refused(ErrorCode.RequestMismatch, $"The nonce was already used to add a peer at {earlier}.");
         if (location.Length == 0 && request.Replaces > 0)
             return NoVoter(request.Replaces);
         if (group.Host.WhyUnusable(location) is { } unusable)
@@ -35,7 +38,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             Replaces = request.Replaces,
         };
         ClusterAnswer? refusal = Refusal(request, membership, location);
-        // If the nonce has made a peer before, that is the answer, even if the request would be refused now.
+        // If this nonce has already created a peer, return that peer even if the request would be rejected now.
         PeerMade made = await group.Host.MakeAsync(
             location, refusal is null ? membership.NextPeerId : PeerId.None, purpose, cancellationToken);
         if (made.Error != ErrorCode.Ok)
@@ -49,8 +52,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     }
 
     /// <summary>
-    /// If the proposal is refused or lost, the peer's rows remain: they are proposed again, or belong to no member once
-    /// their id is used up.
+    /// Proposes a created peer as a learner. If the proposal is rejected or lost, the peer's rows remain. They are
+    /// proposed again, or become orphaned once their ID is assigned to another peer.
     /// </summary>
     public async Task<ClusterAnswer> ProposeAsync(PeerRecord peer, CancellationToken cancellationToken)
     {
@@ -61,7 +64,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             Silo = peer.Silo,
         };
         var change = new ChangePeers { Changes = { new PeerChange { Add = add } } };
-        // Only on a leader here: a leader elsewhere finds by itself what was made and not proposed.
+        // Propose only to a local leader. A remote leader discovers unproposed peers automatically.
         CommandAnswer answer = await group.Gateway.ExecuteHereAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, cancellationToken);
         if (answer.Result.Error != ErrorCode.Ok)
@@ -71,7 +74,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     }
 
     /// <summary>
-    /// Where this nonce has made a peer before; null: no silo reports any, but the database may know one.
+    /// Returns the location where this nonce has already created a peer. Returns <see langword="null"/> if no silo
+    /// reports such a peer, although one may still be stored in a database.
     /// </summary>
     private string? LocationOf(ByteString nonce, GroupMembership membership)
     {
@@ -82,9 +86,9 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     }
 
     private static ClusterAnswer NoVoter(long replaced) => PeerAdministrator.Refused(
-        ErrorCode.PeerNotFound, $"Peer {replaced} is no voter of the group: it can't be replaced.");
+        ErrorCode.PeerNotFound, $"Peer {replaced} cannot be replaced because it is not a voter of the group.");
 
-    /// <summary>Why there can be no new peer; null: there can.</summary>
+    /// <summary>Returns the reason why the peer cannot be added, or <see langword="null"/> if it can.</summary>
     private ClusterAnswer? Refusal(GrowGroup request, GroupMembership membership, string location)
     {
         if (membership.ConfState.VotersOutgoing.Count > 0)
@@ -93,25 +97,25 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         if (!replaced.IsNone && !membership.ConfState.Voters.Contains(replaced))
             return NoVoter(request.Replaces);
         if (!replaced.IsNone && group.View().Facts.FirstOrDefault(fact => fact.Purpose?.Replaces == replaced.Value) is { } other)
-            return PeerAdministrator.Refused(ErrorCode.PeerChangeInProgress, $"Peer {other.PeerId} is taking the place of peer {replaced}.");
+            return PeerAdministrator.Refused(ErrorCode.PeerChangeInProgress, $"Peer {other.PeerId} is already replacing peer {replaced}.");
         foreach (PeerRecord peer in membership.Peers)
         {
             if (!group.Host.IsAlone && peer.Silo == location && peer.Id != replaced)
             {
                 return PeerAdministrator.Refused(
                     ErrorCode.PeerChangeRefused,
-                    $"{group.Host.TitleOf(location)} has peer {peer.Id} of the group: it has one at most. \"replaces\" puts a new one in its place.");
+                    $"{group.Host.TitleOf(location)} already has peer {peer.Id} and can have only one peer per group. Use \"replaces\" to replace that peer.");
             }
         }
         return membership.Peers.Count >= Limits.PeersPerGroupMax
             ? PeerAdministrator.Refused(
-                ErrorCode.PeerChangeRefused, $"The group has {membership.Peers.Count} peers, as many as may be.")
+                ErrorCode.PeerChangeRefused, $"The group already has the maximum of {membership.Peers.Count} peers.")
             : null;
     }
 
     private async Task<ClusterAnswer> SettleAsync(PeerRecord peer, CancellationToken cancellationToken)
     {
-        // Making the peer may have taken long: the present membership counts.
+        // Creating the peer may have taken a long time, so read the membership again.
         if (group.SettledLeader()?.Membership is not { } membership)
             return NotYet(peer, ErrorText.Of(ErrorCode.NotLeader));
         if (membership.Find(peer.Id)?.StorageId == peer.StorageId)
@@ -119,7 +123,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         if (peer.Id < membership.NextPeerId)
         {
             return PeerAdministrator.Refused(
-                ErrorCode.PeerChangeRefused, $"The nonce was used before, for peer {peer.Id}, which is no peer of the group now: take another.");
+                ErrorCode.PeerChangeRefused, $"The nonce was already used for peer {peer.Id}, which is not a member of the group. Use a new nonce.");
         }
         ClusterAnswer answer = await ProposeAsync(peer, cancellationToken);
         return answer.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Overloaded or ErrorCode.Quarantined or ErrorCode.Stopping
@@ -127,7 +131,10 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             : answer;
     }
 
-    /// <summary>No refusal that says that nothing was done: whoever leads proposes the peer again.</summary>
+    /// <summary>
+    /// Reports an unknown outcome instead of a rejection, because the current leader will propose the created peer
+    /// again.
+    /// </summary>
     private static ClusterAnswer NotYet(PeerRecord peer, string why) => PeerAdministrator.Refused(
-        ErrorCode.OutcomeUnknown, $"Peer {peer.Id} was made and has not joined yet; it may by itself. Ask again with the same nonce. {why}");
+        ErrorCode.OutcomeUnknown, $"Peer {peer.Id} was created but has not joined the group yet. It may still join automatically. Retry with the same nonce. {why}");
 }

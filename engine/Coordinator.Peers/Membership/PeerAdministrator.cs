@@ -7,13 +7,18 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Carries out operators' requests for the group, on the leader's silo; any silo can describe the group. Invariant: nothing
-/// is begun that could not be found again from what is stored. The <see cref="MembershipReconciler"/> completes what was
-/// added.
+/// Executes operator requests for a group. Changes run on the leader's silo, but any silo can describe the group.
 /// </summary>
+/// <remarks>
+/// Invariant: every change that has started can be resumed from stored state. The <see cref="MembershipReconciler"/>
+/// completes the addition of peers.
+/// </remarks>
 internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, ILogger log) : IAsyncDisposable
 {
-    /// <summary>What other silos tell is a moment old, as when the last of them has just been upgraded.</summary>
+    /// <summary>
+    /// How long to wait for fresh reports from other silos, which lag slightly, for example right after the last silo
+    /// was upgraded.
+    /// </summary>
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan NewsInterval = TimeSpan.FromMilliseconds(50);
 
@@ -26,7 +31,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     {
         if (request.RequestCase == ClusterRequest.RequestOneofCase.Describe)
             return Described();
-        // The gateway that asked looks for the leader; in the embedded host there is one here, or will be.
+        // The calling gateway looks for the leader. In the embedded host, the leader is always local or about to be
+        // elected.
         if (!group.Host.IsAlone && group.Gateway.Leader() is null)
             return Refused(group.Gateway.IsReady ? ErrorCode.NotLeader : ErrorCode.NoQuorum);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
@@ -44,18 +50,18 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
                     await ConfirmAsync(request.ConfirmUpgrade.Level, either.Token),
                 ClusterRequest.RequestOneofCase.ReportInstance => OfInstances(table => table.Take(request.ReportInstance, Term(), NowMs())),
                 ClusterRequest.RequestOneofCase.FindInstances => OfInstances(table => table.Find(request.FindInstances, Term(), NowMs())),
-                _ => Refused(ErrorCode.InvalidRequest, "The request asks for nothing that this version knows."),
+                _ => Refused(ErrorCode.InvalidRequest, "The request type is not supported by this version."),
             };
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested && !abandoned.IsCancellationRequested)
         {
-            // A change may have been proposed already.
+            // The change may already have been proposed.
             return Refused(
-                ErrorCode.OutcomeUnknown, "This silo is stopping: it may or may not have happened. It is safe to repeat.");
+                ErrorCode.OutcomeUnknown, "The server is stopping, and the outcome of the request is unknown. It is safe to retry.");
         }
     }
 
-    /// <summary>Waits for the change that is in progress; none begins after it.</summary>
+    /// <summary>Waits for the change in progress and prevents new changes.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -65,7 +71,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
 
     private ClusterAnswer OfInstances(Func<InstanceTable, InstanceReports> ask)
     {
-        // Before that a silo of the cluster may keep a secret value of a release as it is.
+        // Below this feature level, a silo in the cluster could store a rollout's secret value unencrypted.
         if (group.View().FeatureLevel < FeatureLevels.Releases)
             return Refused(ErrorCode.MemberNotUpgraded);
         lock (_instances)
@@ -80,9 +86,11 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         new() { Error = code, Message = string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message };
 
     internal static ClusterAnswer NobodyLeads(HostedGroup group) =>
-        group.Host.IsAlone ? Refused(ErrorCode.NoQuorum, "No leader with a quorum now; nothing was begun.") : Refused(ErrorCode.NotLeader);
+        group.Host.IsAlone ? Refused(ErrorCode.NoQuorum, "The group currently has no leader with a quorum. The change was not started.") : Refused(ErrorCode.NotLeader);
 
-    /// <summary>One change at a time. Once it has begun, it is finished even if the caller leaves.</summary>
+    /// <summary>
+    /// Runs one change at a time. A change that has started runs to completion even if the caller disconnects.
+    /// </summary>
     private async Task<ClusterAnswer> ChangeAsync(Func<Task<ClusterAnswer>> change, CancellationToken cancellationToken)
     {
         if (!await group.Changing.WaitAsync(group.Host.LeaderTimeout, cancellationToken))
@@ -102,7 +110,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     }
 
     /// <summary>
-    /// Only an operator may decide this: afterwards the previous release cannot serve the group any more.
+    /// Raises the group's feature level. Only an operator may request this, because the previous version cannot serve
+    /// the group afterward.
     /// </summary>
     private async Task<ClusterAnswer> ConfirmAsync(int level, CancellationToken cancellationToken)
     {
@@ -118,7 +127,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         if (answer.Result.Error != ErrorCode.Ok)
             return Refused(answer.Result.Error, answer.Message);
         ClusterAnswer confirmed = Described();
-        // The status may be older than the command.
+        // The published status may not reflect the command yet.
         if (confirmed.Group is { } now)
             now.FeatureLevel = Math.Max(now.FeatureLevel, level);
         return confirmed;
@@ -128,19 +137,20 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     {
         GroupView view = group.View();
         return view.Members.Count == 0
-            ? Refused(ErrorCode.NoQuorum, group.Gateway.Notice ?? "No peer of the group runs here.")
+            ? Refused(ErrorCode.NoQuorum, group.Gateway.Notice ?? "No peer of the group is running on this server.")
             : new ClusterAnswer { Group = GroupDescriptions.Of(view, group.Host.GetSupportedLevels(), group.Host.DescribeAbsent) };
     }
 
     private async Task<ClusterAnswer> RemoveAsync(PeerId peer)
     {
-        // Also while a leader is elected the check below is made: a closed link tells sooner than silence that a voter is gone.
+        // Wait out an election so that the check below always runs. A closed link reveals a lost voter sooner than a
+        // timeout does.
         if (await group.SettledLeaderAsync(_stopping.Token) is not { Membership.ConfState.Voters: var voters })
             return NobodyLeads(group);
         if (voters.Contains(peer) && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))
             return Refused(ErrorCode.QuorumAtRisk);
-        // A leader that leaves steps down, and the others notice that only after a time-out: so it hands over first. If that
-        // fails, the removal goes on all the same.
+        // Transfer leadership first, because the followers would notice a removed leader only after a timeout. If the
+        // transfer fails, the removal still proceeds.
         if (group.Gateway.Leader()?.Peer == peer)
             await _transfer.ToAsync(PeerId.None, _stopping.Token);
         var change = new ChangePeers { Changes = { new PeerChange { Remove = peer.Value } } };

@@ -10,15 +10,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// Makes a peer at one location, and runs it, before the leader proposes it as a member (rule 1). Invariants: its storage
-/// id is random and of this database only; one nonce makes one peer, however often the request is repeated; nothing that is
-/// stored of another peer is touched.
-/// </summary>
+/// <summary>Creates and starts a peer at one location before the leader proposes it as a member (rule 1).</summary>
+/// <remarks>
+/// Invariants: the storage ID is random and unique to this database. One nonce creates exactly one peer, regardless of
+/// retries. The data of other peers is never modified.
+/// </remarks>
 internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
 {
-    /// <summary>Called by one at a time.</summary>
-    /// <param name="id">The group's next; none: only what the nonce has made before is told.</param>
+    /// <summary>Creates a peer. Must not be called concurrently.</summary>
+    /// <param name="id">
+    /// The group's next peer ID, or <c>PeerId.None</c> to only look up the peer that the nonce has already created.
+    /// </param>
     public async Task<PeerMade> MakeAsync(PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         try
@@ -30,7 +32,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
             HostLog.PeerNotMade(log, new PeerKey(location.Group, id), e);
             return Refused(
                 ErrorCode.OutcomeUnknown,
-                $"The database cannot be used now: {location.Title}. The peer may or may not be made. It is safe to repeat.");
+                $"The database is unavailable ({location.Title}), and the peer may or may not have been created. It is safe to retry.");
         }
     }
 
@@ -43,11 +45,11 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
             return await KnownAsync(known, purpose, cancellationToken);
         if (id.IsNone)
             return new PeerMade();
-        // The leader first finishes an addition that was cut short here.
+        // The leader must first finish the addition that was interrupted at this location.
         if (location.IsMade(id))
             return Refused(ErrorCode.PeerChangeInProgress);
         if (location.Other(purpose) is { } other)
-            return Refused(ErrorCode.PeerChangeRefused, $"{location.Title} has peer {other} of the group: it has one at most.");
+            return Refused(ErrorCode.PeerChangeRefused, $"{location.Title} already has peer {other} and can have only one peer per group.");
         return await StoreAsync(
             new PeerAddition(
                 new PeerKey(location.Group, id), new Guid(RandomNumberGenerator.GetBytes(CommandRules.StorageIdBytes)), nonce,
@@ -60,9 +62,9 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         if (known.StaysLearner != purpose.StaysLearner || known.Replaces.Value != purpose.Replaces)
         {
             return Refused(
-                ErrorCode.RequestMismatch, "The nonce was used before, with another \"learner\" or \"replaces\".");
+                ErrorCode.RequestMismatch, "The nonce was already used with a different value for \"learner\" or \"replaces\".");
         }
-        // An earlier try may have stored it without running it.
+        // An earlier attempt may have stored the peer without starting it.
         if (await location.Storage.FindPeerAsync(known.Key, cancellationToken) == known.StorageId)
             await location.RunAsync(known, cancellationToken);
         return Made(known);
@@ -89,8 +91,9 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
     }
 
     /// <summary>
-    /// The rows have an id that no member has had yet, so an earlier try made them and was cut short, or its outcome is
-    /// unknown. If they say what the peer was for, that addition is finished; otherwise they serve the present one.
+    /// Adopts existing rows whose peer ID no member has had yet. An earlier attempt created them and was interrupted or
+    /// had an unknown outcome. If the rows record a purpose, that earlier addition is completed. Otherwise, they are
+    /// used for the current addition.
     /// </summary>
     private async Task<PeerMade> TakeAsync(PeerAddition addition, CancellationToken cancellationToken)
     {

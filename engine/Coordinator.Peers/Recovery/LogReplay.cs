@@ -4,13 +4,13 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains.Recovery;
 
-/// <summary>A survivor's log, applied to its snapshot as its replica would have.</summary>
+/// <summary>Replays a surviving peer's log on top of its snapshot, as its replica would.</summary>
 internal sealed class LogReplay
 {
     private readonly Survivor _survivor;
     private readonly ApplyEffects _effects = new();
 
-    /// <exception cref="RecoveryException">The snapshot does not hold a state.</exception>
+    /// <exception cref="RecoveryException">The snapshot does not contain a valid state.</exception>
     public LogReplay(Survivor survivor)
     {
         _survivor = survivor;
@@ -26,7 +26,8 @@ internal sealed class LogReplay
 
     public CoordinationState State { get; }
 
-    /// <exception cref="RecoveryException">The log was written by a later program.</exception>
+    /// <summary>Applies the entries up to and including <paramref name="lastIndex"/>.</summary>
+    /// <exception cref="RecoveryException">The log was written by a newer version.</exception>
     public void ApplyTo(long lastIndex)
     {
         foreach (Entry entry in _survivor.Stored.Entries)
@@ -50,11 +51,11 @@ internal sealed class LogReplay
             return;
         }
         Command? command = entry.Data.IsEmpty ? null : Command.Parser.ParseFrom(entry.Data.Span);
-        // What a later program did from here on is unknown to this one (rule 25).
+        // This version cannot interpret the entries that a newer version wrote after this point (rule 25).
         if (command?.RaiseFeatureLevel is { } raise && raise.Level > FeatureLevels.Known)
         {
             throw new RecoveryException(
-                $"Entry {entry.Index} raises the group to feature level {raise.Level}, and this program knows {FeatureLevels.Known}: use a later one.");
+                $"Entry {entry.Index} raises the group to feature level {raise.Level}, but this version supports only level {FeatureLevels.Known}. Use a newer version of Coordinator.");
         }
         State.Apply(entry.Index, entry.Term, entry.Stamp, command, _effects);
     }

@@ -3,16 +3,17 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains.Recovery;
 
-/// <summary>
-/// What is left of a group whose quorum is lost. Invariant: the best log contains everything that any survivor knows to be
-/// committed, and of those logs it is the one that Raft would elect.
-/// </summary>
+/// <summary>Describes what can be recovered from a group that has lost its quorum.</summary>
 /// <remarks>
-/// An entry that was acknowledged is in the best log unless it, or the entry of a later term that committed it, was on
-/// lost voters alone. Let C be the entry of its leader's own term by whose quorum it was committed. If a survivor's log has
-/// C, that log's last term is at least C's. So is the best one's: if it is higher, its leader had C (leader completeness);
-/// if it is the same, both are prefixes of one leader's log, and the best is the longer one. The last term and index alone
-/// would not do: a log with a later last term may lack what another survivor knows to be committed (Raft figure 8).
+/// Invariant: the best log contains every entry that any survivor knows to be committed. Among such logs, it is the one
+/// that Raft would elect.
+/// <para>An acknowledged entry is in the best log unless it, or the later-term entry that committed it, existed only on
+/// lost voters. Let C be the entry of the leader's own term whose quorum committed it. If a survivor's log contains C,
+/// that log's last term is at least C's term, and so is the last term of the best log. If the best log's last term is
+/// higher, its leader had C (leader completeness). If it is the same, both logs are prefixes of one leader's log, and
+/// the best log is the longer one.</para>
+/// <para>Comparing only the last term and index is not enough, because a log with a later last term can lack an entry
+/// that another survivor knows to be committed (Raft figure 8).</para>
 /// </remarks>
 public sealed record RecoveryPlan
 {
@@ -20,31 +21,42 @@ public sealed record RecoveryPlan
 
     public required int Group { get; init; }
 
-    /// <summary>In the order of peer ids.</summary>
+    /// <summary>The surviving peers, sorted by peer ID.</summary>
     public required IReadOnlyList<Survivor> Survivors { get; init; }
 
     public required IReadOnlyList<DamagedPeer> Damaged { get; init; }
 
     public required Survivor Best { get; init; }
 
-    /// <summary>Up to here a survivor knows that all is committed. From there to the best log's end it may be.</summary>
+    /// <summary>
+    /// The highest index that a survivor knows to be committed. Later entries of the best log may or may not be
+    /// committed.
+    /// </summary>
     public required long CertainIndex { get; init; }
 
-    /// <summary>The state at the best log's end.</summary>
+    /// <summary>The state after applying the entire best log.</summary>
     public required CoordinationState State { get; init; }
 
-    /// <summary>Voters of either half of a joint configuration, at the certain index or at the log's end.</summary>
+    /// <summary>
+    /// The voters at <see cref="CertainIndex"/> or at the end of the log, including both halves of a joint
+    /// configuration.
+    /// </summary>
     public required IReadOnlyList<PeerId> Voters { get; init; }
 
     public required IReadOnlyList<PeerId> LostVoters { get; init; }
 
-    /// <summary>Then nothing is to be recovered: the survivors go on by themselves.</summary>
+    /// <summary>Whether the survivors still form a quorum. If so, no recovery is needed.</summary>
     public required bool HasQuorum { get; init; }
 
-    /// <summary>Then there may have been acknowledged entries that no survivor has.</summary>
+    /// <summary>
+    /// Whether the lost voters formed a quorum. If so, acknowledged entries may be missing from all survivors.
+    /// </summary>
     public required bool LostCouldCommit { get; init; }
 
-    /// <summary>The first index at which the survivor has another entry than the best log, or one beyond it; null: none.</summary>
+    /// <summary>
+    /// Returns the first index at which the survivor's log conflicts with or extends beyond the best log, or
+    /// <see langword="null"/> if there is none.
+    /// </summary>
     public long? DroppedFrom(Survivor survivor)
     {
         ArgumentNullException.ThrowIfNull(survivor);
@@ -56,7 +68,10 @@ public sealed record RecoveryPlan
         return null;
     }
 
-    /// <exception cref="RecoveryException">They are not survivors of one group, or nothing is left of it.</exception>
+    /// <summary>Creates the recovery plan for the peers in the given databases.</summary>
+    /// <exception cref="RecoveryException">
+    /// The peers do not belong to one group, or nothing can be recovered.
+    /// </exception>
     public static RecoveryPlan Of(IReadOnlyList<SurvivingDatabase> databases)
     {
         ArgumentNullException.ThrowIfNull(databases);
@@ -65,7 +80,7 @@ public sealed record RecoveryPlan
         RequireOneGroup(databases, survivors, damaged);
         long certain = survivors.Max(one => one.CommitIndex);
         if (certain == 0)
-            throw new RecoveryException("None of the peers has come so far as to know its group: nothing is left.");
+            throw new RecoveryException("There is nothing to recover, because none of the peers has received the state of its group.");
         Term certainTerm = survivors.First(one => one.CommitIndex == certain).TermAt(certain)!.Value;
         Survivor best = survivors.Where(one => one.TermAt(certain) == certainTerm)
             .MaxBy(one => (one.LastTerm, one.LastIndex))!;
@@ -89,7 +104,8 @@ public sealed record RecoveryPlan
         });
     }
 
-    /// <param name="memberships">Which of them counted last is not known: a quorum has to be one in both.</param>
+    /// <summary>Determines the lost voters and whether a quorum remains.</summary>
+    /// <param name="memberships">The memberships that may have been in effect last. A quorum must hold in both.</param>
     private static RecoveryPlan Judge(GroupMembership[] memberships, RecoveryPlan plan)
     {
         bool IsHere(GroupMembership membership, PeerId voter) => plan.Survivors.Any(
@@ -116,21 +132,21 @@ public sealed record RecoveryPlan
         if (databases.Select(one => one.ClusterId).Distinct().Count() > 1)
         {
             throw new RecoveryException(
-                "They belong to different clusters: " + string.Join(", ", databases.Select(one => $"{one.Source} to {one.ClusterId}")) + ".");
+                "The databases belong to different clusters: " + string.Join(", ", databases.Select(one => $"{one.Source} to {one.ClusterId}")) + ".");
         }
         if (survivors.Length == 0 && damaged.Length == 0)
-            throw new RecoveryException("They hold no peer of the group that was asked for.");
+            throw new RecoveryException("The databases contain no peer of the requested group.");
         if (survivors.Length == 0)
         {
             throw new RecoveryException(
-                "No peer is left whole. " + string.Join(" ", damaged.Select(one => $"Peer {one.Key} in {one.Source}: {one.Why}.")));
+                "All peers are corrupt. " + string.Join(" ", damaged.Select(one => $"Peer {one.Key} in {one.Source}: {one.Why}.")));
         }
         if (survivors.Select(one => one.Key.Group).Distinct().Count() is > 1 and var groups)
-            throw new RecoveryException($"They hold peers of {groups} groups, and each is recovered by itself: say which, --group N.");
+            throw new RecoveryException($"The databases contain peers of {groups} groups, and each group is recovered separately. Select one with --group N.");
         if (survivors.GroupBy(one => one.Key.Peer).FirstOrDefault(same => same.Count() > 1) is { } twice)
         {
             throw new RecoveryException(
-                $"Peer {twice.Key} is there twice, in {string.Join(" and ", twice.Select(one => one.Source))}: one is a copy. Name the later one alone.");
+                $"Peer {twice.Key} exists in {string.Join(" and ", twice.Select(one => one.Source))}, so one of them is a copy. Specify only the more recent database.");
         }
     }
 }

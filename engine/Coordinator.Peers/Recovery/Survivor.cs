@@ -5,38 +5,48 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Recovery;
 
 /// <summary>
-/// What is stored of one peer, every checksum verified. Invariant: its log reaches its commit index, unless that is damaged.
+/// The stored data of one peer, with all checksums verified. Its log reaches its commit index unless the log is
+/// corrupt.
 /// </summary>
-/// <param name="Source">Where it was read, for a person.</param>
+/// <param name="Source">The display name of the database that the data was read from.</param>
 public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
 {
     public PeerKey Key => Stored.Key;
 
     /// <summary>
-    /// Why this is an older state of the peer than the one that has voted; null: nothing says so. It would not be let vote
-    /// again, so it is no part of a quorum. Its log was the peer's once, and may still be the best that is left.
+    /// The evidence that this data is older than the state with which the peer last voted, or <see langword="null"/> if
+    /// there is none. Such a peer must not vote again and does not count toward a quorum, but its log can still be the
+    /// best remaining one.
     /// </summary>
     public string? WentBack { get; init; }
 
     /// <summary>
-    /// What is damaged in its log, of which only the part before that is here; null: nothing. It would not start, so it is no
-    /// part of a quorum, and may still have the best log that is left.
+    /// A description of the corruption in the log, or <see langword="null"/> if the log is intact. Only the entries
+    /// before the corruption are loaded. Such a peer cannot start and does not count toward a quorum, but its log can
+    /// still be the best remaining one.
     /// </summary>
     public string? Damage { get; init; }
 
     public SnapshotPointer Snapshot => Stored.Snapshot.Pointer;
 
-    /// <summary>What a snapshot holds was committed. More may have been than is left of a damaged log.</summary>
+    /// <summary>
+    /// The highest index that is both available and known to be committed. It includes the snapshot, and is capped at
+    /// the end of a corrupt log.
+    /// </summary>
     public long CommitIndex => Math.Max(Math.Min(Stored.HardState.Commit, LastIndex), Snapshot.Index);
 
-    /// <summary>The oldest entry that is kept; the one after the snapshot if there is none.</summary>
+    /// <summary>
+    /// The index of the oldest stored entry, or the index after the snapshot if there are no entries.
+    /// </summary>
     public long FirstIndex => Stored.Entries.Count > 0 ? Stored.Entries[0].Index : Snapshot.Index + 1;
 
     public long LastIndex => Stored.Entries.Count > 0 ? Stored.Entries[^1].Index : Snapshot.Index;
 
     public Term LastTerm => Stored.Entries.Count > 0 ? Stored.Entries[^1].Term : Snapshot.Term;
 
-    /// <summary>Null: it has no entry there.</summary>
+    /// <summary>
+    /// Returns the term of the entry at <paramref name="index"/>, or <see langword="null"/> if there is no such entry.
+    /// </summary>
     public Term? TermAt(long index)
     {
         if (index == Snapshot.Index)
@@ -46,25 +56,29 @@ public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
     }
 }
 
-/// <summary>A peer of which something is stored that cannot be trusted. If the rest is of use it is a survivor too.</summary>
-/// <param name="Why">Which row, and what is wrong with it.</param>
+/// <summary>
+/// A peer with corrupt stored data. If part of its data is usable, the peer is also listed as a survivor.
+/// </summary>
+/// <param name="Why">The corrupt row and what is wrong with it.</param>
 public sealed record DamagedPeer(string Source, PeerKey Key, string Why);
 
-/// <summary>What one database holds.</summary>
+/// <summary>The intact and corrupt peers found in one database.</summary>
 public sealed record SurvivingDatabase(
     string Source, Guid ClusterId, IReadOnlyList<Survivor> Survivors, IReadOnlyList<DamagedPeer> Damaged)
 {
-    /// <summary>Of its cluster.</summary>
+    /// <summary>The number of groups in the database's cluster.</summary>
     public int Groups { get; init; } = 1;
 
-    /// <summary>What it holds of one group.</summary>
+    /// <summary>Returns a copy that contains only the peers of one group.</summary>
     public SurvivingDatabase OfGroup(int group) => this with
     {
         Survivors = [.. Survivors.Where(one => one.Key.Group == group)],
         Damaged = [.. Damaged.Where(one => one.Key.Group == group)],
     };
 
-    /// <summary>With what the files beside the silo know of its peers' storage.</summary>
+    /// <summary>
+    /// Returns a copy in which the survivors are checked for rollback against the silo's durability marker files.
+    /// </summary>
     public SurvivingDatabase ComparedWith(string witnessFolder) => this with
     {
         Survivors = [.. Survivors.Select(one => one with { WentBack = Problem(one, witnessFolder) })],
@@ -79,7 +93,7 @@ public sealed record SurvivingDatabase(
             {
                 { Verdict: { } verdict } => verdict,
                 { Mark: var mark } when (mark.Epoch, mark.WriteSeq).CompareTo((stored.Epoch, stored.WriteSeq)) > 0 =>
-                    $"write {stored.Epoch}.{stored.WriteSeq} is stored, {mark.Epoch}.{mark.WriteSeq} was",
+                    $"the database is at write {stored.Epoch}.{stored.WriteSeq}, but the durability marker is at {mark.Epoch}.{mark.WriteSeq}",
                 _ => null,
             };
         }
@@ -90,5 +104,5 @@ public sealed record SurvivingDatabase(
     }
 }
 
-/// <summary>What was given cannot be recovered from; the message says why.</summary>
+/// <summary>The exception that is thrown when a group cannot be recovered from the given databases.</summary>
 public sealed class RecoveryException(string message) : Exception(message);

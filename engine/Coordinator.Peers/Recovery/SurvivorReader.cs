@@ -7,19 +7,19 @@ using Npgsql;
 namespace Coordinator.Grains.Recovery;
 
 /// <summary>
-/// Reads all that a stopped silo's database holds, verified row by row and read-only. Nothing is changed:
-/// no activation, no migration.
+/// Reads and verifies all rows in the database of a stopped silo. Access is read-only, with no activation or migration.
 /// </summary>
 public static class SurvivorReader
 {
-    /// <summary>For so long PostgreSQL may still list connections of a silo that has just stopped.</summary>
+    /// <summary>How long PostgreSQL may still list the connections of a silo that has just stopped.</summary>
     private static readonly TimeSpan FarewellMax = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan FarewellInterval = TimeSpan.FromMilliseconds(20);
 
-    /// <param name="source">What it is called to a person.</param>
-    /// <exception cref="RecoveryException">It holds no cluster, or somebody is using it.</exception>
-    /// <exception cref="NpgsqlException">It cannot be read.</exception>
+    /// <summary>Reads all peers from a database that is not in use.</summary>
+    /// <param name="source">The display name of the database.</param>
+    /// <exception cref="RecoveryException">The database contains no cluster or is in use.</exception>
+    /// <exception cref="NpgsqlException">The database cannot be read.</exception>
     public static async Task<SurvivingDatabase> ReadAsync(
         string source, string connectionString, CancellationToken cancellationToken)
     {
@@ -28,13 +28,15 @@ public static class SurvivorReader
         await connection.OpenAsync(cancellationToken);
         await RequireUnusedAsync(connection, source, cancellationToken);
         return await ReadInUseAsync(source, connection, cancellationToken)
-            ?? throw new RecoveryException($"{source} holds no cluster.");
+            ?? throw new RecoveryException($"{source} does not contain a cluster.");
     }
 
-    /// <summary>As it is at this moment, though silos may run: what they write meanwhile is not in it.</summary>
-    /// <param name="connection">It is of no use afterwards.</param>
-    /// <returns>Null: there was never a cluster, though a silo may have made its tables.</returns>
-    /// <inheritdoc cref="ReadAsync(string, string, CancellationToken)"/>
+    /// <summary>
+    /// Reads a point-in-time view of a database that silos may be using. Concurrent writes are not included.
+    /// </summary>
+    /// <param name="connection">An open connection, which cannot be reused afterward.</param>
+    /// <returns><see langword="null"/> if the database never contained a cluster, even if its tables exist.</returns>
+    /// <inheritdoc cref="ReadAsync(string,string,CancellationToken)"/>
     internal static async Task<SurvivingDatabase?> ReadInUseAsync(
         string source, NpgsqlConnection connection, CancellationToken cancellationToken)
     {
@@ -47,12 +49,12 @@ public static class SurvivorReader
         }
         catch (DatabaseRefusedException e)
         {
-            // What names the cluster and its peers is damaged itself, or a later program's.
-            throw new RecoveryException($"{source} cannot be recovered from: {e.Message}");
+            // The rows that identify the cluster and its peers are corrupt or were written by a newer version.
+            throw new RecoveryException($"Cannot recover from {source}: {e.Message}");
         }
         catch (PostgresException e) when (DescribeDamage(e) is { } damage)
         {
-            throw new RecoveryException($"{source} cannot be recovered from: what names the cluster and its peers is damaged. {damage}.");
+            throw new RecoveryException($"Cannot recover from {source}: the rows that identify the cluster and its peers are corrupt. {damage}.");
         }
     }
 
@@ -74,7 +76,7 @@ public static class SurvivorReader
             }
             catch (Exception e) when ((damage = DescribeDamage(e)) is not null)
             {
-                // Nothing of it is left that could be gone on from.
+                // None of the peer's data is usable.
             }
             if (damage is null)
                 continue;
@@ -85,8 +87,8 @@ public static class SurvivorReader
     }
 
     /// <summary>
-    /// A transaction that ends with the connection. It reads by the primary keys alone: a damaged page is met only by who asks for a row in
-    /// it, and after all rows before that.
+    /// Begins a read-only transaction that lasts until the connection closes. It forces primary key scans, so that a
+    /// corrupt page fails only the queries that need one of its rows, and only after all preceding rows were returned.
     /// </summary>
     private static async Task BeginAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
@@ -100,7 +102,10 @@ public static class SurvivorReader
         await begin.ExecuteNonQueryAsync(cancellationToken);
     }
 
-    /// <summary>An error of the server has ended the transaction, and the driver gives up the connection for one of this kind.</summary>
+    /// <summary>
+    /// Reconnects and begins a new transaction. A corruption error aborts the transaction, and the driver closes the
+    /// connection after such an error.
+    /// </summary>
     private static async Task BeginAgainAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         await connection.CloseAsync();
@@ -109,17 +114,19 @@ public static class SurvivorReader
     }
 
     /// <summary>
-    /// What the snapshot holds is not taken from the log as well: it is only kept for slow followers. Of a damaged log there is
-    /// what comes before the damage. Wherever that is, a silo would not start the peer: so it is no voter here either.
+    /// Reads one peer. Log entries that the snapshot covers are skipped, because they are kept only for slow followers.
+    /// A corrupt log is read up to the corruption. A silo would not start a peer with corruption anywhere, so such a
+    /// peer does not count as a voter.
     /// </summary>
     private static async Task<Survivor> ReadPeerAsync(
         string source, Guid clusterId, NpgsqlConnection connection, PeerKey key, CancellationToken cancellationToken)
     {
-        // Of the same moment as the list of peers.
+        // The row exists, because it is read in the same transaction as the list of peers.
         PeerRow row = (await PeerRow.ReadAsync(connection, key))!;
         ReadOnlyMemory<byte> snapshot = await SnapshotChunks.ReadAsync(connection, key, row.Snapshot);
         List<Entry> single = [], batched = [], entries = [];
-        // Each table as far as it goes: damage in one takes nothing of the other that comes before it.
+        // Read each table as far as possible, so that corruption in one table does not discard earlier entries in the
+        // other.
         string? damage = await TryAsync(() => LogReader.ReadSingleAsync(connection, key, row.Snapshot.Index, single));
         string? batchDamage = await TryAsync(() => LogReader.ReadBatchedAsync(connection, key, row.Snapshot.Index, batched));
         damage ??= batchDamage;
@@ -130,7 +137,7 @@ public static class SurvivorReader
         catch (CorruptRowException e)
         {
             damage ??= e.Row;
-            // The first may be missing, and there may be some that the row doesn't know.
+            // The first entries may be missing, and there may be entries beyond the last index in the peer's row.
             if (entries.Count > 0 && entries[0].Index != row.Snapshot.Index + 1)
                 entries.Clear();
             entries.RemoveAll(entry => entry.Index > row.LastIndex);
@@ -157,11 +164,14 @@ public static class SurvivorReader
         }
     }
 
-    /// <summary>Nobody waits for a better moment here: what can't be read is given up.</summary>
+    /// <summary>
+    /// Describes a corruption error, or returns <see langword="null"/> for other errors. Recovery does not retry, so a
+    /// possibly transient read error also counts as corruption.
+    /// </summary>
     private static string? DescribeDamage(Exception problem) =>
         DamagedStorage.Describe(problem) ?? DamagedStorage.DescribeIfItLasts(problem);
 
-    // A silo that runs may have a quorum, and writes on while this reads.
+    // A running silo may still have a quorum, and would keep writing during the read.
     private static async Task RequireUnusedAsync(
         NpgsqlConnection connection, string source, CancellationToken cancellationToken)
     {
@@ -177,7 +187,7 @@ public static class SurvivorReader
             if (Stopwatch.GetElapsedTime(began) > FarewellMax)
             {
                 throw new RecoveryException(
-                    $"{source} is in use: {others} other connections. Stop its silo, and whoever else looks at it.");
+                    $"{source} is in use by {others} other connections. Stop its Coordinator server and close all other connections to the database.");
             }
             await Task.Delay(FarewellInterval, cancellationToken);
         }

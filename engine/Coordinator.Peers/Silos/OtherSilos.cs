@@ -7,10 +7,12 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// What the other silos of the cluster have reported of themselves and of their peers of one group. Thread-safe. Invariant:
-/// what a silo has reported is forgotten when its link ends.
+/// The latest reports of the other silos about themselves and their peers of one group. This type is thread-safe.
 /// </summary>
-/// <param name="siloOf">The silo of a member; null: the one that the membership names.</param>
+/// <remarks>Invariant: a silo's report is discarded when its link closes.</remarks>
+/// <param name="siloOf">
+/// Returns the silo of a member. If <see langword="null"/>, the silo named in the membership is used.
+/// </param>
 internal sealed class OtherSilos(
     string own, IReadOnlyList<ClusterMember> members, int group, ClusterTransport transport,
     Func<PeerRecord, string>? siloOf = null)
@@ -20,15 +22,17 @@ internal sealed class OtherSilos(
 
     public IReadOnlyList<string> Ids => _listed.Ids;
 
-    /// <summary>What the others have reported of their peers.</summary>
+    /// <summary>The status reports of the peers on other silos.</summary>
     public IEnumerable<GroupFact> Facts => Ids.SelectMany(FactsOf);
 
-    /// <summary>Reports of silos of another cluster do not count. Empty: not known yet.</summary>
+    /// <summary>
+    /// The cluster ID, or <c>Guid.Empty</c> if it is not known yet. Reports from silos of another cluster are ignored.
+    /// </summary>
     public Guid ClusterId { get; set; }
 
     public string UrlOf(string silo) => _listed.Urls.GetValueOrDefault(silo, "");
 
-    /// <summary>Of the list that this silo is configured with, itself included.</summary>
+    /// <summary>Returns whether the silo is in the configured list of silos, which includes this silo.</summary>
     public bool IsListed(string silo) => _listed.Urls.ContainsKey(silo);
 
     /// <summary>Replaces the list of configured silos.</summary>
@@ -36,15 +40,17 @@ internal sealed class OtherSilos(
 
     public bool IsUp(string silo) => transport.IsUp(silo);
 
-    /// <summary>Takes in what a silo has reported of itself.</summary>
-    /// <param name="own">Its peers of this group; null: as reported before.</param>
+    /// <summary>Records a silo's report.</summary>
+    /// <param name="own">
+    /// The silo's peers of this group, or <see langword="null"/> to keep the previously reported peers.
+    /// </param>
     public void Update(string silo, SiloFacts facts, GroupFact[]? own)
     {
         own = own is null ? _facts.GetValueOrDefault(silo).Own ?? [] : [.. own.Where(fact => fact.PeerId != 0)];
         _facts[silo] = Of(facts, own);
     }
 
-    /// <summary>Whether the silo reports anything new of itself, apart from its peers.</summary>
+    /// <summary>Returns whether the silo's own status has changed, ignoring its peers.</summary>
     public bool IsChanged(string silo, SiloFacts facts) =>
         !_facts.TryGetValue(silo, out ToldFacts told) || told != Of(facts, told.Own);
 
@@ -52,11 +58,11 @@ internal sealed class OtherSilos(
 
     public bool IsStopping(string silo) => _facts.GetValueOrDefault(silo).Stopping;
 
-    /// <summary>Whether it has reported that it runs all peers in its database.</summary>
+    /// <summary>Returns whether the silo has reported that all peers in its database are running.</summary>
     public bool RunsAll(string silo) => IsUp(silo) && _facts.GetValueOrDefault(silo) is { AllRun: true, Stopping: false } told
         && told.ClusterId == ClusterId;
 
-    /// <summary>Of those that are reached.</summary>
+    /// <summary>Returns the feature level that each reachable silo supports.</summary>
     public IReadOnlyList<SiloLevel> SupportedLevels() =>
         [.. Ids.Where(IsUp).Select(silo => new SiloLevel(silo, _facts.GetValueOrDefault(silo).SupportedLevel))];
 
@@ -64,29 +70,33 @@ internal sealed class OtherSilos(
     public IReadOnlyList<SiloSecretKey> SecretKeys() =>
         [.. Ids.Where(IsUp).Select(silo => new SiloSecretKey(silo, _facts.GetValueOrDefault(silo).SecretKey)).Where(told => told.Key != 0)];
 
-    /// <summary>The silo that has reported this peer; null: none has.</summary>
+    /// <summary>Returns the silo that reported the peer, or <see langword="null"/> if none did.</summary>
     public string? SiloOf(PeerId peer) =>
         Ids.FirstOrDefault(silo => FactsOf(silo).Any(fact => fact.PeerId == peer.Value));
 
     public string SiloOf(PeerRecord member) => siloOf?.Invoke(member) ?? member.Silo;
 
-    /// <summary>The silo that has reported this peer; otherwise this silo.</summary>
+    /// <summary>Returns the silo that reported the peer, or this silo if none did.</summary>
     public string SiloOrOwn(PeerId peer) => SiloOf(peer) ?? own;
 
-    /// <summary>The PostgreSQL server that stores a running peer; null: no silo reports it.</summary>
+    /// <summary>
+    /// Returns the PostgreSQL server that stores a running peer, or <see langword="null"/> if no silo reports the peer.
+    /// </summary>
     public string? ServerOf(PeerId peer) => Ids
         .Where(silo => FactsOf(silo).Any(fact => fact.PeerId == peer.Value && PeerStatusReport.Runs(fact)))
         .Select(silo => NameOf(_facts.GetValueOrDefault(silo).Server))
         .FirstOrDefault();
 
-    /// <summary>Null: not known.</summary>
+    /// <summary>Formats a PostgreSQL system identifier, or returns <see langword="null"/> if it is unknown.</summary>
     public static string? NameOf(long server) => server == 0 ? null : $"{server}";
 
     /// <summary>
-    /// The other silo that the leader is on, by the latest term with a known leader. Null: there is none, it is on this
-    /// silo, or its silo is not reached.
+    /// Returns the remote silo that hosts the leader of the latest term with a known leader. Returns
+    /// <see langword="null"/> if there is no leader, the leader is local, or its silo is unreachable.
     /// </summary>
-    /// <param name="local">Of the peer here that knows most; null: there is none.</param>
+    /// <param name="local">
+    /// The status of the most up-to-date local peer, or <see langword="null"/> if there is none.
+    /// </param>
     public string? LeadersSilo(ReplicaStatus? local)
     {
         (long Term, string Silo) best = (0, "");
@@ -96,7 +106,7 @@ internal sealed class OtherSilos(
         {
             foreach (GroupFact fact in FactsOf(silo))
             {
-                // Only the leader's own report counts: its followers may hear of it a moment later.
+                // Use only the leader's own report, because its followers learn of it slightly later.
                 if (fact.LeaderPeerId == fact.PeerId && fact.Term > best.Term)
                     best = (fact.Term, silo);
             }
@@ -104,7 +114,7 @@ internal sealed class OtherSilos(
         return best.Silo.Length > 0 && best.Silo != own && IsUp(best.Silo) ? best.Silo : null;
     }
 
-    /// <summary>Whether a leader on that silo has reported that it can serve.</summary>
+    /// <summary>Returns whether a leader on the silo has reported that it can serve requests.</summary>
     public bool Serves(string silo) => FactsOf(silo).Any(fact => fact.Serves);
 
     public Task<ForwardedAnswer> AskAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
@@ -127,7 +137,8 @@ internal sealed class OtherSilos(
     private GroupFact[] FactsOf(string silo) =>
         _facts.TryGetValue(silo, out ToldFacts told) && (ClusterId == Guid.Empty || told.ClusterId == ClusterId) ? told.Own : [];
 
-    /// <param name="Own">Of the peers of this group there.</param>
+    /// <summary>The latest report of one silo.</summary>
+    /// <param name="Own">The status of that silo's peers of this group.</param>
     private readonly record struct ToldFacts(Guid ClusterId, bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, SiloReport? Report, GroupFact[] Own);
 
     private sealed class ListedSilos(string own, IReadOnlyList<ClusterMember> members)

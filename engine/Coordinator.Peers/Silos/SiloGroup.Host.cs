@@ -8,11 +8,12 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The <see cref="IPeerHost"/> of a silo with a database of its own, where a location is a silo; also of the embedded host.
+/// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both, a location
+/// is a silo.
 /// </summary>
 public sealed partial class SiloGroup
 {
-    /// <summary>This silo's member of the group whose storage is gone; none: there is no such one.</summary>
+    /// <summary>This silo's member whose storage is lost, or <c>PeerId.None</c> if there is none.</summary>
     private PeerId _lost;
 
     Guid IPeerHost.ClusterId => ClusterId;
@@ -25,7 +26,10 @@ public sealed partial class SiloGroup
 
     TimeSpan? IPeerHost.ReplaceLostAfter => Others is null ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
 
-    /// <summary>Those that will never run again are not waited for: the silo serves through the others.</summary>
+    /// <summary>
+    /// Returns whether a local peer is still starting. Peers that will never run again are ignored, because the silo
+    /// serves through the other silos.
+    /// </summary>
     bool IPeerHost.AwaitsPeers(GroupView view) => !AllRun || Peers.Any(peer => peer.Status is
     { Service: ServiceState.Comparing or ServiceState.Suspended } or { Service: ServiceState.Running, Leader.IsNone: true } or { IsCatchingUp: true });
 
@@ -48,7 +52,7 @@ public sealed partial class SiloGroup
     string IPeerHost.LocationOf(PeerId peer) =>
         Find(peer) is null && Others is { } others ? others.SiloOrOwn(peer) : Options.SiloId;
 
-    string IPeerHost.TitleOf(string location) => $"Silo {location}";
+    string IPeerHost.TitleOf(string location) => $"Server {location}";
 
     string IPeerHost.DefaultLocation(GroupMembership membership, PeerId replaced) =>
         Others is null ? Options.SiloId : membership.Find(replaced)?.Silo ?? "";
@@ -58,15 +62,15 @@ public sealed partial class SiloGroup
         if (location == Options.SiloId)
             return null;
         if (location.Length == 0)
-            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Say in \"silo\" on which one the peer is to be.");
+            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
         if (Others is not { } others || !others.IsListed(location))
         {
             return PeerAdministrator.Refused(
-                ErrorCode.SiloNotFound, $"There is no silo {location} in Coordinator:Cluster:Silos of silo {Options.SiloId}, which leads.");
+                ErrorCode.SiloNotFound, $"Server {location} is not listed in Coordinator:Cluster:Silos on the leader's server {Options.SiloId}.");
         }
         return others.RunsAll(location)
             ? null
-            : PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Silo {location} is not reached, or is starting or stopping.");
+            : PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
     }
 
     async Task<PeerMade> IPeerHost.MakeAsync(
@@ -80,7 +84,7 @@ public sealed partial class SiloGroup
             ClusterId = ByteString.CopyFrom(ClusterId.ToByteArray()),
             Purpose = purpose,
         };
-        // Other changes wait for this one: not for ever.
+        // Use a timeout, because other changes wait for this one.
         using var limit = new CancellationTokenSource(Options.LeaderTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
         ForwardedAnswer answer;
@@ -94,31 +98,31 @@ public sealed partial class SiloGroup
         }
         if (answer.PeerMade is { } made)
             return made;
-        // Lost on the way, it may have been made all the same.
+        // If the request or response was lost, the peer may still have been created.
         return answer.Failure?.Code is null or ErrorCode.OutcomeUnknown
             ? PeerMaker.Refused(
-                ErrorCode.OutcomeUnknown, $"Silo {location} has not said whether it has made the peer. It is safe to repeat.")
-            : PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Silo {location} is not reached: {answer.Failure.Message}");
+                ErrorCode.OutcomeUnknown, $"Server {location} did not confirm whether it created the peer. It is safe to retry.")
+            : PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {answer.Failure.Message}");
     }
 
-    /// <summary>A silo that runs all that its database has, and not this one.</summary>
+    /// <summary>Treats an unreported peer as missing if its silo runs all peers that are in its database.</summary>
     ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
         ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
 
     AbsentPeer IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;
-        // A learner has only just been made there.
+        // An unreported learner is not lost, because it has only just been created.
         if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
         {
             return AbsentPeer.Lost(Others is null
-                ? "The database has lost it; another one takes its place."
-                : $"The database of silo {silo} does not have it any more: replace it.");
+                ? "The peer is missing from the database and is being replaced."
+                : $"The peer is missing from the database of server {silo}. Replace the peer.");
         }
         return AbsentPeer.Unknown(
-            silo == Options.SiloId || Others is null || Others.IsUp(silo) ? $"Silo {silo} is starting or stopping."
-            : Others.IsListed(silo) ? $"Silo {silo} is not reached from silo {Options.SiloId}."
-            : $"Silo {silo} is not in Coordinator:Cluster:Silos of silo {Options.SiloId}.");
+            silo == Options.SiloId || Others is null || Others.IsUp(silo) ? $"Server {silo} is starting or stopping."
+            : Others.IsListed(silo) ? $"Server {silo} is unreachable from server {Options.SiloId}."
+            : $"Server {silo} is not listed in Coordinator:Cluster:Silos on server {Options.SiloId}.");
     }
 
     async Task IPeerHost.ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)
@@ -140,22 +144,21 @@ public sealed partial class SiloGroup
             HostLog.PeerIsLost(_log, Options.SiloId, new(Group, lost));
         _lost = lost;
         Gateway.Notice = Peers.Count > 0 ? null
-            : lost.IsNone ? $"Silo {Options.SiloId} has no peer of the group, and serves through the others. One can be added."
-            : $"The database of silo {Options.SiloId} is not the one that its peer {lost} was stored in: that peer "
-                + "is lost, and does not come back from an empty database, which has forgotten what the peer has promised. "
-                + "This silo serves without one, through the others, until the peer is replaced.";
+            : lost.IsNone ? $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it."
+            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. This server forwards requests to the other servers until the peer is replaced.";
     }
 
     private string? OwnServer() => Others is null ? "here" : OtherSilos.NameOf(Storage.Health.System);
 
-    /// <summary>For the leader's silo, which is another one.</summary>
+    /// <summary>Creates a peer at the request of the remote silo that hosts the leader.</summary>
     private async Task<PeerMade> MakeForOtherAsync(MakePeer request, CancellationToken cancellationToken)
     {
         if (request.ClusterId.Length != 16 || new Guid(request.ClusterId.Span) != ClusterId || !AllRun)
-            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Silo {Options.SiloId} is starting, or of another cluster.");
+            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
         if (request.Purpose is not { Nonce.Length: CommandRules.NonceBytes })
-            return PeerMaker.Refused(ErrorCode.InvalidRequest, "It doesn't say what the peer is for.");
-        // Not for ever: two who both take themselves for the leader's silo may ask each other.
+            return PeerMaker.Refused(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
+        // Use a timeout to avoid a deadlock between two silos that both believe that they host the leader and call each
+        // other.
         if (!await Hosted.Changing.WaitAsync(Options.LeaderTimeout, cancellationToken))
             return PeerMaker.Refused(ErrorCode.PeerChangeInProgress);
         try

@@ -5,19 +5,21 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
 
-/// <summary>Handles what the links with other silos report of this group. The methods never block.</summary>
+/// <summary>Handles the events that the links to other silos raise for this group. The methods never block.</summary>
 public sealed partial class SiloGroup
 {
     private static readonly TimeSpan ForeignTold = TimeSpan.FromMinutes(1);
 
     private long _foreignToldAt;
 
-    /// <summary>Passes a message to its peer. A message from another silo than the sender's is dropped.</summary>
+    /// <summary>
+    /// Delivers a message to its peer. The message is dropped if it arrived from a silo that does not host the sender.
+    /// </summary>
     internal void Received(string silo, Envelope envelope)
     {
         if (Find(envelope.To) is not { } peer)
             return;
-        // A peer that is not listed here is yet to be added, or has left: the replica knows which.
+        // A sender that is not in the local membership is either joining or has left. The replica handles both cases.
         if (peer.Status.Membership.Find(envelope.From) is { } sender && sender.Silo != silo)
         {
             long now = _time.GetTimestamp(), toldAt = Interlocked.Read(ref _foreignToldAt);
@@ -32,7 +34,8 @@ public sealed partial class SiloGroup
         peer.TryPost(envelope);
     }
 
-    /// <param name="own">What the silo reports of its peers of this group; null: nothing new.</param>
+    /// <summary>Records a silo's report.</summary>
+    /// <param name="own">The silo's peers of this group, or <see langword="null"/> if they are unchanged.</param>
     internal void FactsReceived(string silo, SiloFacts facts, GroupFact[]? own)
     {
         Others!.Update(silo, facts, own);
@@ -46,7 +49,9 @@ public sealed partial class SiloGroup
         Gateway.LeadershipChanged();
     }
 
-    /// <summary>Followers of a leader on that silo campaign at once (rule 26).</summary>
+    /// <summary>
+    /// Handles a lost link. If the leader was on that silo, its local followers campaign immediately (rule 26).
+    /// </summary>
     internal void LinkLost(string silo)
     {
         Others!.Forget(silo);
@@ -55,19 +60,19 @@ public sealed partial class SiloGroup
         foreach (PeerLoop peer in Peers)
         {
             ReplicaStatus status = peer.Status;
-            // Before the first election the peers may be waiting for the first of them to campaign.
+            // Before the first election, the peers may be waiting for the first peer in the election order to campaign.
             PeerId awaited = status.Leader.IsNone && IsUntouched(status) ? FirstOf(status.Membership) : status.Leader;
             if (awaited != peer.Peer && status.Membership.Find(awaited)?.Silo == silo)
                 LostLeader.Forget(peer, awaited, other => Others!.IsUp(other.Silo), _time);
         }
     }
 
-    /// <summary>Messages to that silo were dropped.</summary>
+    /// <summary>Notifies the local leader that messages to the silo were dropped.</summary>
     internal void Unreachable(string silo)
     {
         foreach (PeerLoop peer in Peers)
         {
-            // Only a leader cares; the others are not woken for nothing.
+            // Only a leader uses this report, so do not wake the other peers.
             ReplicaStatus status = peer.Status;
             foreach (PeerRecord member in status.Membership.Peers)
             {
@@ -80,16 +85,16 @@ public sealed partial class SiloGroup
     internal void SnapshotFailed(Envelope envelope) =>
         Find(envelope.From)?.Post(replica => replica.ReportSnapshot(envelope.To, SnapshotStatus.Failed));
 
-    /// <summary>Answers a request that another silo has for this group.</summary>
+    /// <summary>Handles a request that another silo sent for this group.</summary>
     internal async Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned) =>
         request.RequestCase == ForwardedRequest.RequestOneofCase.MakePeer
             ? new ForwardedAnswer { PeerMade = await MakeForOtherAsync(request.MakePeer, _stopping.Token), Last = true }
             : await Gateway.AnswerForwardedAsync(request, abandoned);
 
     /// <summary>
-    /// Before a group has had any leader, the peer that is first in its <see cref="LeaderElectionOrder"/> campaigns at
-    /// once, so leaders are spread from the beginning. If most of the others do not run yet, it campaigns again after each
-    /// election time-out.
+    /// Starts a new group's first election. The first peer in the <see cref="LeaderElectionOrder"/> campaigns
+    /// immediately, so that leaders are balanced from the start. Until a majority is running, it campaigns again after
+    /// each election timeout.
     /// </summary>
     internal void BeginFirstElection()
     {
@@ -101,8 +106,8 @@ public sealed partial class SiloGroup
     }
 
     /// <summary>
-    /// Makes the other peers wait for the first one for a while, if that one's silo is up: otherwise whichever peer is
-    /// ready first would lead.
+    /// Delays the peer's first campaign if the first peer in the election order is on a reachable silo. Otherwise,
+    /// whichever peer started first would become the leader.
     /// </summary>
     private void LeaveFirstElection(PeerLoop peer)
     {
@@ -114,7 +119,9 @@ public sealed partial class SiloGroup
             peer.Post(replica => replica.LeaveElection((long)Options.FirstTurn.TotalMicroseconds));
     }
 
-    /// <summary>The first peer in the <see cref="LeaderElectionOrder"/>; none: no members are known.</summary>
+    /// <summary>
+    /// Returns the first peer in the <see cref="LeaderElectionOrder"/>, or <c>PeerId.None</c> if no members are known.
+    /// </summary>
     private PeerId FirstOf(GroupMembership membership) => membership.Peers.Select(peer => peer.Id)
         .FirstOrDefault(peer => LeaderElectionOrder.Of(peer, Group, membership) == 0);
 

@@ -7,12 +7,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// One group in a silo of a cluster, or in the embedded host, which has all peers of the group and no other silos.
-/// Invariants: a peer runs only on an activation that has committed (rule 2); in a cluster it runs only after most silos
-/// have accepted this process as the silo that it claims to be, or the leader's silo has asked for a new peer here (rule
-/// 27).
-/// </summary>
+/// <summary>One group in a silo of a cluster, or in the embedded host, which runs all peers of the group.</summary>
+/// <remarks>
+/// Invariants: a peer runs only after its activation has committed (rule 2). In a cluster, it runs only after a
+/// majority of silos has accepted this process under its silo ID, or after the leader's silo has requested a new peer
+/// here (rule 27).
+/// </remarks>
 public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
 {
     private readonly ConcurrentDictionary<PeerId, PeerLoop> _peers = [];
@@ -35,12 +35,12 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         _maker = new PeerMaker(new SiloStorageLocation(this), log);
     }
 
-    /// <summary>Its number.</summary>
+    /// <summary>The group number.</summary>
     public int Group { get; }
 
     public GroupGateway Gateway => Hosted.Gateway;
 
-    /// <summary>The part that is the same in every host.</summary>
+    /// <summary>The host-independent part of the group.</summary>
     internal HostedGroup Hosted { get; }
 
     internal Guid ClusterId => _silo.ClusterId;
@@ -49,18 +49,22 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
 
     internal SiloGroupOptions Options => _silo.Options;
 
-    /// <summary>Null: the embedded host.</summary>
+    /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
     internal ClusterFounding? Founding => _silo.Founding;
 
-    /// <summary>Null: there are none, all peers are here.</summary>
+    /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
     internal OtherSilos? Others => Hosted.Others;
 
     internal IReadOnlyList<PeerLoop> Peers => Hosted.Peers;
 
-    /// <summary>Whether all peers that the database has run here. A member of this silo that does not is lost.</summary>
+    /// <summary>
+    /// Whether all peers in the database are running. If so, any member of this silo that is not running is lost.
+    /// </summary>
     internal bool AllRun => _silo.AllRun;
 
-    /// <summary>Stops the peers. Open requests end with what is known of them. Called once.</summary>
+    /// <summary>
+    /// Stops the peers. Pending requests complete with the outcome that is known so far. Call this method only once.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -68,11 +72,15 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         await Task.WhenAll(_peers.Values.Select(peer => peer.DisposeAsync().AsTask()));
     }
 
-    /// <summary>Null: it does not run here.</summary>
+    /// <summary>
+    /// Returns the peer with the given ID, or <see langword="null"/> if it does not run in this silo.
+    /// </summary>
     internal PeerLoop? Find(PeerId peer) => _peers.GetValueOrDefault(peer);
 
-    /// <summary>Takes a stored peer over and begins to run it.</summary>
-    /// <param name="addition">What it was added for; null: it is one of the first.</param>
+    /// <summary>Activates a stored peer and starts it.</summary>
+    /// <param name="addition">
+    /// The record of why the peer was added, or <see langword="null"/> for an initial peer.
+    /// </param>
     internal async Task RunPeerAsync(
         PeerKey key, Guid storageId, PeerAddition? addition, CancellationToken cancellationToken)
     {
@@ -90,11 +98,12 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         };
         _peers.TryAdd(key.Peer, peer);
         AttachPeers();
-        // After it is listed: only listed peers hear that the silo of the first one is lost.
+        // Do this after attaching the peer, because only attached peers are notified if the first candidate's silo is
+        // lost.
         LeaveFirstElection(peer);
     }
 
-    /// <summary>Takes over all that the database has of this group.</summary>
+    /// <summary>Activates and starts all stored peers of this group.</summary>
     internal async Task RunStoredAsync(
         IEnumerable<StoredPeer> stored, IEnumerable<PeerAddition> additions, CancellationToken cancellationToken)
     {
@@ -106,7 +115,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         }
     }
 
-    /// <summary>Records what a peer that already runs was added for.</summary>
+    /// <summary>Records why an already running peer was added.</summary>
     internal void Describe(PeerLoop peer, PeerAddition addition)
     {
         peer.Addition = addition;
@@ -120,8 +129,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     }
 
     /// <summary>
-    /// To a peer in this process through its inbox, to any other over the link with its silo. A message that cannot be
-    /// delivered is lost.
+    /// Delivers a message to the inbox of a local peer, or over the link to a remote peer's silo. Undeliverable
+    /// messages are dropped.
     /// </summary>
     private void Deliver(Envelope envelope)
     {
@@ -132,7 +141,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     }
 
     /// <summary>
-    /// As the sender's membership lists it. A new peer has no membership yet and goes by what the silos report.
+    /// Returns the receiver's silo from the sender's membership. A new peer has no membership yet, so the silos'
+    /// reports are the fallback.
     /// </summary>
     private string? SiloOf(Envelope envelope) =>
         Find(envelope.From)?.Status.Membership.Find(envelope.To)?.Silo ?? Others?.SiloOf(envelope.To);

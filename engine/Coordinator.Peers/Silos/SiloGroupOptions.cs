@@ -5,54 +5,67 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
 
-/// <summary>How a silo runs its part of the groups: all of them in the embedded host, its own peers in a cluster.</summary>
+/// <summary>
+/// Options that control how a silo runs its peers. The embedded host runs all peers, and a cluster silo runs only its
+/// own.
+/// </summary>
 public sealed record SiloGroupOptions
 {
     public required PeerDatabaseOptions Database { get; init; }
 
-    /// <summary>In a cluster its id; in the embedded host it names this process in the peers' rows and to whoever asks.</summary>
+    /// <summary>
+    /// The silo ID. In the embedded host, it identifies this process in the peers' rows and in responses.
+    /// </summary>
     public required string SiloId { get; init; }
 
-    /// <summary>All silos of the cluster, this one included; empty: the embedded host. Each has a peer from the founding on.</summary>
+    /// <summary>
+    /// All silos of the cluster, including this one, or an empty list for the embedded host. Each silo gets a peer at
+    /// bootstrap.
+    /// </summary>
     public IReadOnlyList<ClusterMember> Silos { get; init; } = [];
 
-    /// <summary>Of the cluster, from the founding on: what is stored has to be the same (rule 21).</summary>
+    /// <summary>
+    /// The number of groups in the cluster. It is fixed at bootstrap and must match the stored value (rule 21).
+    /// </summary>
     public int Groups { get; init; } = 1;
 
-    /// <summary>Peers of each embedded group; counts only at bootstrap, then what is stored counts.</summary>
+    /// <summary>The number of peers per group in the embedded host. It applies only at bootstrap.</summary>
     public int Peers { get; init; } = 3;
 
     public ReplicaOptions Replica { get; init; } = new();
 
     public WitnessOptions Witness { get; init; } = new();
 
-    /// <summary>Limits that the replicated state enforces; count only at bootstrap.</summary>
+    /// <summary>The limits that the replicated state enforces. They apply only at bootstrap.</summary>
     public StateSettings State { get; init; } = new();
 
     /// <summary>
-    /// What a new cluster is made of, the same on all silos; null: of nothing. It has to be without a problem for this number
-    /// of groups. A database that has a cluster already is refused then.
+    /// The snapshots to restore into a new cluster, or <see langword="null"/> to create an empty cluster. The value
+    /// must be the same on all silos and valid for the number of groups. If it is set, a database that already contains
+    /// a cluster is rejected.
     /// </summary>
     public ClusterRestore? Restore { get; init; }
 
     /// <inheritdoc cref="SiloGroups.SecretKey"/>
     internal uint SecretKey { get; init; }
 
-    /// <summary>Of processes beside an embedded host, each of which may run its peers later.</summary>
+    /// <summary>
+    /// Returns the feature levels of the standby processes that may later run this embedded host's peers.
+    /// </summary>
     internal Func<IReadOnlyList<SiloLevel>> OtherLevels { get; init; } = () => [];
 
-    /// <summary>How long a request waits for a leader before it is refused.</summary>
+    /// <summary>How long a request waits for a leader before it is rejected.</summary>
     public TimeSpan LeaderTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long the start waits for peers whose database is not ready.</summary>
+    /// <summary>How long startup waits for a peer's database to become available.</summary>
     public TimeSpan ActivationTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a silo that stops waits for another one to take leadership over.</summary>
+    /// <summary>How long a stopping silo waits for another silo to take over leadership.</summary>
     public TimeSpan HandOverTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long the peers of a group that nobody has led yet leave it to one silo's, which is up, to be the first: as long as
-    /// silos that start together may be apart in running all their peers.
+    /// How long the peers of a new group wait for the designated first candidate while its silo is reachable. The value
+    /// covers the difference in startup time between silos that start together.
     /// </summary>
     public TimeSpan FirstTurn
     {
@@ -60,12 +73,12 @@ public sealed record SiloGroupOptions
         init;
     }
 
-    /// <summary>Between two checks of how leaders of several groups are spread over the silos.</summary>
+    /// <summary>The interval between checks of how leaders are distributed across the silos.</summary>
     public TimeSpan SpreadInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long a silo has to have been without its lost peer before the leader replaces that by itself; null: never. The
-    /// embedded host always does, at once.
+    /// How long a peer must be lost before the leader replaces it automatically, or <see langword="null"/> to disable
+    /// automatic replacement. The embedded host always replaces lost peers immediately.
     /// </summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 }

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Passes what the links with other silos report to the group that it concerns. Those methods never block.
+/// Dispatches events from the links to other silos to the affected groups. The event handlers never block.
 /// </summary>
 public sealed partial class SiloGroups
 {
@@ -15,11 +15,14 @@ public sealed partial class SiloGroups
     private readonly ClusterTransport? _transport;
     private readonly SiloStatusPublisher? _publisher;
 
-    /// <summary>Of a silo of a cluster: opens the database, and makes it this silo's. Nothing runs yet.</summary>
+    /// <summary>Opens and claims the database of a cluster silo, without starting any peers.</summary>
     /// <exception cref="GroupStartException">
-    /// The database is another's, or of a cluster with another number of groups, or has one where one is to be restored.
+    /// The database belongs to another silo, has a different number of groups, or already contains a cluster although a
+    /// restore was requested.
     /// </exception>
-    /// <exception cref="DatabaseRefusedException">The database's settings, version or schema are refused.</exception>
+    /// <exception cref="DatabaseRefusedException">
+    /// The database's settings, version or schema are not supported.
+    /// </exception>
     public static async Task<SiloGroups> OpenAsync(
         SiloGroupOptions options, ClusterTransport transport, TimeProvider time, ILoggerFactory logs,
         CancellationToken cancellationToken)
@@ -43,13 +46,15 @@ public sealed partial class SiloGroups
     }
 
     /// <summary>
-    /// With the links begun: founds the cluster with the others, or finds it, and runs the peers that its database has. Ends
-    /// as soon as they run, or it is certain that there are none; takes as long as it takes.
+    /// Bootstraps or discovers the cluster, and starts the peers in this silo's database. The links must already be
+    /// started. The method has no timeout and completes when the peers are running or the silo is known to have none.
     /// </summary>
-    /// <exception cref="GroupStartException">What is stored cannot be activated; the message says which and why.</exception>
+    /// <exception cref="GroupStartException">
+    /// A stored peer cannot be activated. The message names the peer and the reason.
+    /// </exception>
     public async Task<Guid> JoinAsync(CancellationToken cancellationToken)
     {
-        // Not before: until then there are no links.
+        // Subscribe only now, because there were no links to publish on earlier.
         Storage.HealthChanged += _ => _publisher!.PublishNow();
         _publisher!.Start();
         (ClusterId, IReadOnlyList<StoredPeer> peers) = await WithNoticeAsync(Founding!.SettleAsync(cancellationToken));
@@ -61,11 +66,11 @@ public sealed partial class SiloGroups
         int needed = peers.Count == 0 ? 0 : Options.Silos.Count / 2;
         while (others.Ids.Count(others.IsUp) < needed)
         {
-            Hosted.Notice($"It waits for links with {needed} of the other {others.Ids.Count} silos.");
+            Hosted.Notice($"Waiting for connections to {needed} of the {others.Ids.Count} other servers.");
             await Task.Delay(LookInterval, _time, cancellationToken);
         }
         foreach (SiloGroup group in Groups)
-            group.Gateway.Notice = peers.Any(peer => peer.Key.Group == group.Group) ? null : "No peer of the group runs here.";
+            group.Gateway.Notice = peers.Any(peer => peer.Key.Group == group.Group) ? null : "No peer of the group is running on this server.";
         await RunStoredAsync(peers, cancellationToken);
         foreach (SiloGroup group in Groups)
             group.BeginFirstElection();
@@ -76,7 +81,9 @@ public sealed partial class SiloGroups
         return ClusterId;
     }
 
-    /// <summary>A peer's message. One that comes from another silo than its peer's is dropped.</summary>
+    /// <summary>
+    /// Delivers a peer's message. The message is dropped if it arrived from a silo that does not host the sender.
+    /// </summary>
     public void Received(string silo, Envelope envelope)
     {
         ArgumentNullException.ThrowIfNull(envelope);
@@ -108,7 +115,7 @@ public sealed partial class SiloGroups
             group.LinkLost(silo);
     }
 
-    /// <summary>Messages to that silo were dropped.</summary>
+    /// <summary>Notifies all groups that messages to the silo were dropped.</summary>
     public void Unreachable(string silo)
     {
         foreach (SiloGroup group in Groups)
@@ -121,7 +128,7 @@ public sealed partial class SiloGroups
         Find(envelope.Group)?.SnapshotFailed(envelope);
     }
 
-    /// <summary>Works on what another silo asks for.</summary>
+    /// <summary>Handles a request from another silo.</summary>
     public async Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(request);
@@ -129,24 +136,29 @@ public sealed partial class SiloGroups
             return new ForwardedAnswer { Bootstrap = Founding!.Answer(), Last = true };
         if (Find(request.Group) is { } group)
             return await group.AnswerAsync(request, abandoned);
-        return ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"There is no group {request.Group}.");
+        return ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"Group {request.Group} does not exist.");
     }
 
-    /// <summary>Hands all leaderships over that are here; to be called while the links are up (rule 26).</summary>
+    /// <summary>
+    /// Transfers all local leaderships to other silos. Call this method while the links are still up (rule 26).
+    /// </summary>
     public async Task HandOverAsync()
     {
         _publisher!.PublishStopping();
         await Task.WhenAll(Groups.Select(group => group.Hosted.TransferLeaderAsync(Options.HandOverTimeout)));
     }
 
-    /// <summary>Tells the other silos.</summary>
+    /// <summary>Publishes this silo's report to the other silos.</summary>
     internal void Tell(SiloReport report)
     {
         Report = report;
         PublishNow();
     }
 
-    /// <summary>Not before all peers run: while a silo starts, one report at the end replaces one for each peer.</summary>
+    /// <summary>
+    /// Publishes the status immediately if all peers are running. During startup, a single report at the end replaces
+    /// one report per peer.
+    /// </summary>
     internal void PublishNow()
     {
         if (AllRun)

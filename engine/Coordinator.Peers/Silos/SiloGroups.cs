@@ -4,13 +4,16 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// All groups of the cluster in one silo, over one database and one set of links. Invariants: there are as many as the
-/// cluster was founded with, by their numbers (rule 21); all were founded together or none (rule 1).
-/// </summary>
+/// <summary>All groups of the cluster in one silo. They share one database and one set of links.</summary>
+/// <remarks>
+/// Invariants: the number of groups is the one that the cluster was bootstrapped with (rule 21). Either all groups were
+/// bootstrapped or none was (rule 1).
+/// </remarks>
 public sealed partial class SiloGroups : IAsyncDisposable
 {
-    /// <summary>Groups that are loaded at a time: enough to keep a database busy, and not to bury it.</summary>
+    /// <summary>
+    /// The number of groups that are loaded concurrently. It keeps the database busy without overloading it.
+    /// </summary>
     private const int LoadsMax = 32;
 
     private readonly TimeProvider _time;
@@ -33,7 +36,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
             HostLog.StorageTrusted(log);
         if (transport is null)
             return;
-        // What the silos ask each other about the cluster as a whole may go through any group.
+        // Queries about the whole cluster can use any group's channel.
         Founding = new ClusterFounding(database, options, Groups[0].Others!, time, log);
         _publisher = new SiloStatusPublisher(this, transport.Tell, time);
         Hosted.OnGroupChanged = _publisher.GroupChanged;
@@ -41,42 +44,53 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     public Guid ClusterId { get; private set; }
 
-    /// <summary>By their numbers.</summary>
+    /// <summary>The groups, indexed by group number.</summary>
     public IReadOnlyList<SiloGroup> Groups { get; }
 
-    /// <summary>The gateways of the groups, by group number.</summary>
+    /// <summary>The gateways, indexed by group number.</summary>
     public IReadOnlyList<GroupGateway> Gateways => Hosted.Gateways;
 
-    /// <summary>Whether a linearizable request to any group would be served now.</summary>
+    /// <summary>Whether every group can serve linearizable requests now.</summary>
     public bool IsReady => Hosted.IsReady;
 
-    /// <summary>What the last check of the database found.</summary>
+    /// <summary>The result of the last database health check.</summary>
     public DatabaseHealth Database => Storage.Health;
 
     internal PeerDatabase Storage { get; }
 
     internal SiloGroupOptions Options { get; }
 
-    /// <summary>The id of the key that this silo encrypts secret values with; 0: none.</summary>
+    /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
     internal uint SecretKey { get; private set; }
 
-    /// <summary>The part that is the same in every host.</summary>
+    /// <summary>The host-independent part of the groups.</summary>
     internal HostedGroups Hosted { get; }
 
-    /// <summary>Null: the embedded host.</summary>
+    /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
     internal ClusterFounding? Founding { get; }
 
-    /// <summary>What people are told of this silo. Not changed by anyone any more.</summary>
+    /// <summary>
+    /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
+    /// </summary>
     internal SiloReport Report { get; private set; } = new() { Program = ProgramVersion.Number };
 
-    /// <summary>Whether all peers that the database has run here: a member of this silo's that does not is lost.</summary>
+    /// <summary>
+    /// Whether all peers in the database are running. If so, any member of this silo that is not running is lost.
+    /// </summary>
     internal bool AllRun { get; private set; }
 
     public SiloGroup this[int group] => Groups[group];
 
-    /// <summary>The embedded host's: opens the database, founds the groups if it is new, and activates all peers.</summary>
-    /// <exception cref="GroupStartException">Stored peers cannot be activated; the message says which and why.</exception>
-    /// <exception cref="DatabaseRefusedException">The database's settings, version or schema are refused.</exception>
+    /// <summary>
+    /// Starts the embedded host. Opens the database, bootstraps the groups if the database is new, and activates all
+    /// peers.
+    /// </summary>
+    /// <exception cref="GroupStartException">
+    /// A stored peer cannot be activated. The message names the peer and the reason.
+    /// </exception>
+    /// <exception cref="DatabaseRefusedException">
+    /// The database's settings, version or schema are not supported.
+    /// </exception>
     public static async Task<SiloGroups> StartAsync(
         SiloGroupOptions options, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
@@ -100,19 +114,21 @@ public sealed partial class SiloGroups : IAsyncDisposable
         }
     }
 
-    /// <summary>From now on this silo encrypts secret values with another key: the others hear of it.</summary>
+    /// <summary>Records this silo's new encryption key for secret values, and notifies the other silos.</summary>
     internal void RenewSecretKey(uint id)
     {
         SecretKey = id;
         PublishNow();
     }
 
-    /// <summary>Stops the peers, then lets go of the database. Open requests end with what is known of them.</summary>
+    /// <summary>
+    /// Stops the peers and then closes the database. Pending requests complete with the outcome that is known so far.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
-        // In a cluster it was written down before leadership was handed over.
+        // In a cluster, the log time was already committed before leadership was transferred.
         if (_transport is null)
             await Task.WhenAll(Groups.Select(group => group.Hosted.RecordTimeAsync(Options.HandOverTimeout)));
         await Hosted.DisposeAsync();
@@ -122,7 +138,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
         await Storage.DisposeAsync();
     }
 
-    /// <summary>Limits how much work on groups is done at a time.</summary>
+    /// <summary>Returns options that limit how many groups are processed concurrently.</summary>
     internal static ParallelOptions Bounded(CancellationToken cancellationToken) =>
         new() { MaxDegreeOfParallelism = LoadsMax, CancellationToken = cancellationToken };
 

@@ -4,9 +4,10 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Sends the status of this silo and its peers to the other silos, within a tenth of a second after a change. Groups that
-/// have not changed cost nothing. Invariant: what has been sent is never modified afterwards.
+/// Sends the status of this silo and its peers to the other silos within 100 ms of a change. Unchanged groups cause no
+/// work.
 /// </summary>
+/// <remarks>Invariant: a message is never modified after it was sent.</remarks>
 internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> send, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -24,14 +25,19 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
 
     public void GroupChanged(int group) => _changed.Add(group);
 
-    /// <summary>At once: no leadership is to be handed over to this silo any more.</summary>
+    /// <summary>
+    /// Immediately announces that this silo is stopping, so that no more leaderships are transferred to it.
+    /// </summary>
     public void PublishStopping()
     {
         _isStopping = true;
         Publish();
     }
 
-    /// <summary>At once: another silo is waiting for it, or the change is not one of a group.</summary>
+    /// <summary>
+    /// Publishes the status immediately. Use this method when another silo is waiting for it or the change does not
+    /// concern a group.
+    /// </summary>
     public void PublishNow() => Publish();
 
     public async ValueTask DisposeAsync()
@@ -54,7 +60,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The other silos notice that the links end.
+            // The other silos notice when the links close.
         }
     }
 
@@ -62,7 +68,8 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     {
         lock (_gate)
         {
-            // Read before the peers are listed: with AllRun set, a peer that is missing from the list is lost.
+            // Read AllRun before listing the peers, because once it is set, a peer that is missing from the list counts
+            // as lost.
             SiloFacts facts = new()
             {
                 Stopping = _isStopping,
@@ -89,7 +96,8 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     }
 
     /// <summary>
-    /// Returns false and keeps the objects if nothing has changed: a link recognizes by them what it has already sent.
+    /// Refreshes a group's reports. If nothing has changed, returns <see langword="false"/> and keeps the existing
+    /// instances, because a link uses reference equality to skip what it has already sent.
     /// </summary>
     private bool Renew(int number)
     {

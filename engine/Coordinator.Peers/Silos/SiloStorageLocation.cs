@@ -5,16 +5,15 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// This silo's own database as a location for new peers. Invariant: in a cluster it has one lasting peer of each group.
-/// </summary>
+/// <summary>This silo's own database as a location for new peers.</summary>
+/// <remarks>Invariant: in a cluster, it stores only one permanent peer per group.</remarks>
 internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocation
 {
     public int Group => group.Group;
 
     public Guid ClusterId => group.ClusterId;
 
-    public string Title => $"Silo {group.Options.SiloId}";
+    public string Title => $"Server {group.Options.SiloId}";
 
     public PeerDatabase Storage => group.Storage;
 

@@ -3,19 +3,27 @@ using Coordinator.Raft;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// How many faults what is acknowledged survives now: losses of a PostgreSQL server, with all that is stored there. Two
-/// voters on one server are lost together, however many silos they run in.
+/// The number of PostgreSQL servers that can currently be lost, with all their data, without losing acknowledged
+/// writes. Two voters on the same PostgreSQL server are lost together, even if they run in different silos.
 /// </summary>
-/// <param name="Because">For a person: what the number hangs on.</param>
+/// <param name="Because">A human-readable explanation of the number.</param>
 public sealed record Durability(int FaultsTolerated, string Because)
 {
-    /// <summary>In a joint configuration both halves need a majority: the weaker one counts.</summary>
-    /// <param name="serverOf">Names the server that a voter stores in; null: it is not known, or the voter does not run.</param>
-    /// <param name="witnesses">Who can tell that the server went back in time, where all voters are on one.</param>
+    /// <summary>
+    /// Computes the durability of a group. In a joint configuration, both halves need a majority, so the weaker half is
+    /// reported.
+    /// </summary>
+    /// <param name="serverOf">
+    /// Returns the PostgreSQL server that stores a voter, or <see langword="null"/> if it is unknown or the voter is
+    /// not running.
+    /// </param>
+    /// <param name="witnesses">
+    /// Describes what can detect a rollback when all voters share one PostgreSQL server.
+    /// </param>
     internal static Durability Of(
-        ConfState members, Func<PeerId, string?> serverOf, string witnesses = "the file beside the silo and the clients")
+        ConfState members, Func<PeerId, string?> serverOf, string witnesses = "the durability marker file and the clients")
     {
-        string shared = $"; if it goes back in time, only {witnesses} can tell";
+        string shared = $"; only {witnesses} can detect a rollback of that server";
         Durability durability = Of(members.Voters, serverOf, shared);
         if (members.VotersOutgoing.Count == 0)
             return durability;
@@ -30,8 +38,8 @@ public sealed record Durability(int FaultsTolerated, string Because)
         int running = servers.Sum(server => server.Length);
         int majority = (voters.Count / 2) + 1;
         if (running < majority)
-            return new Durability(0, $"{running} of {voters.Count} voters run with a database that is known: that is no majority");
-        // Whichever are lost: the worst are those that take the most voters along.
+            return new Durability(0, $"only {running} of {voters.Count} voters are running with a known database, which is not a majority");
+        // Assume the worst case, in which the servers with the most voters are lost first.
         int tolerated = 0;
         for (int left = running - servers[0].Length; left >= majority; left -= servers[tolerated].Length)
         {
@@ -44,15 +52,15 @@ public sealed record Durability(int FaultsTolerated, string Because)
 
     private static string Reason(IReadOnlyList<PeerId> voters, PeerId[][] servers, int running, string shared)
     {
-        string missing = running == voters.Count ? "" : $"{running} of {voters.Count} voters run; ";
+        string missing = running == voters.Count ? "" : $"{running} of {voters.Count} voters are running; ";
         if (servers.Length == 1)
         {
             return voters.Count == 1
-                ? "the only voter stores in one PostgreSQL server" + shared
-                : $"{missing}all {(running == voters.Count ? Number(running) + " voters" : "of these")} store in one PostgreSQL server" + shared;
+                ? "the only voter is stored on one PostgreSQL server" + shared
+                : $"{missing}all {(running == voters.Count ? Number(running) + " voters" : "of these")} are stored on one PostgreSQL server" + shared;
         }
-        string[] together = [.. servers.Where(server => server.Length > 1).Select(server => $"peers {string.Join(", ", server)} store in one PostgreSQL server")];
-        return missing + (together.Length > 0 ? string.Join("; ", together) : "each voter stores in a PostgreSQL server of its own");
+        string[] together = [.. servers.Where(server => server.Length > 1).Select(server => $"peers {string.Join(", ", server)} are stored on one PostgreSQL server")];
+        return missing + (together.Length > 0 ? string.Join("; ", together) : "each voter is stored on its own PostgreSQL server");
     }
 
     private static string Number(int count) => count switch

@@ -4,9 +4,9 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-/// <summary>A member that no silo reports.</summary>
-/// <param name="State">"lost": nothing is stored of it any more, and it does not come back. Otherwise "unknown".</param>
-/// <param name="Detail">Why it is silent, and what to do.</param>
+/// <summary>Describes a member that no silo reports.</summary>
+/// <param name="State">"lost" if the member's storage is permanently gone, or "unknown" otherwise.</param>
+/// <param name="Detail">The reason why the member is not reported, and what to do about it.</param>
 internal readonly record struct AbsentPeer(string State, string Detail)
 {
     public static AbsentPeer Unknown(string detail) => new("unknown", detail);
@@ -14,11 +14,12 @@ internal readonly record struct AbsentPeer(string State, string Detail)
     public static AbsentPeer Lost(string detail) => new("lost", detail);
 }
 
-/// <summary>Describes a group for operators and for the status page, from what is known of it here.</summary>
+/// <summary>Builds the descriptions of a group for operators and the status page from this silo's view.</summary>
 internal static class GroupDescriptions
 {
-    /// <param name="silos">The others, whether they have a peer or not.</param>
-    /// <param name="absent">What is known of a member that no silo reports.</param>
+    /// <summary>Builds the description of a group.</summary>
+    /// <param name="silos">The feature levels of the other silos, whether or not they have a peer.</param>
+    /// <param name="absent">Describes a member that no silo reports.</param>
     public static GroupDescription Of(GroupView view, IReadOnlyList<SiloLevel> silos, Func<MemberFact, AbsentPeer> absent)
     {
         (int voters, int caughtUp) = view.Voters();
@@ -43,14 +44,16 @@ internal static class GroupDescriptions
         return description;
     }
 
-    /// <param name="others">Null: the embedded host.</param>
-    /// <inheritdoc cref="Of(GroupView, IReadOnlyList{SiloLevel}, Func{MemberFact, AbsentPeer})"/>
+    /// <summary>Builds the status of a group.</summary>
+    /// <param name="others">The other silos, or <see langword="null"/> in the embedded host.</param>
+    /// <inheritdoc cref="Of(GroupView,IReadOnlyList{SiloLevel},Func{MemberFact,AbsentPeer})"/>
     public static GroupStatus StatusOf(
         GroupView view, OtherSilos? others, IReadOnlyList<SiloLevel> silos, Func<MemberFact, AbsentPeer> absent, string? notice)
     {
         (int voters, int caughtUp) = view.Voters();
         IEnumerable<PeerStatus> members = view.Members.Select(member => Of(member, view, others, absent));
-        // A peer that has yet to join, or is about to go, is nobody's member; before anybody knows the members, all are.
+        // Also list peers that are not members because they are joining or leaving. Until the membership is known, this
+        // applies to all peers.
         IEnumerable<PeerStatus> more = view.Facts
             .Where(fact => !view.Members.Any(member => view.FactOf(member) == fact))
             .Select(fact => From(fact) with { Silo = others?.SiloOrOwn(PeerStatusReport.IdOf(fact)) });
@@ -70,6 +73,7 @@ internal static class GroupDescriptions
         };
     }
 
+    /// <summary>Returns the display state of a replica.</summary>
     /// <returns>"leader", "follower", "candidate", "comparing", "suspended", "quarantined" or "stopped".</returns>
     public static string StateOf(ReplicaStatus status) => (status.Service, status.Role) switch
     {
@@ -89,7 +93,7 @@ internal static class GroupDescriptions
         {
             PeerId = member.PeerId,
             Role = member.Voter ? "voter" : "learner",
-            // Its role says already that it learns.
+            // The role already shows that the peer is a learner.
             State = state == "learner" ? "follower" : state,
             Silo = member.Silo,
             AppliedIndex = fact?.AppliedIndex ?? 0,

@@ -3,49 +3,63 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-/// <summary>What a silo knows of a group.</summary>
-/// <param name="LeaderId">0: none known.</param>
+/// <summary>The status of a group as seen by one silo.</summary>
+/// <param name="LeaderId">The leader's peer ID, or 0 if no leader is known.</param>
 public sealed record GroupStatus(
     int Group, long LeaderId, long Term, long CommitIndex, long Revision, int Sessions, IReadOnlyList<PeerStatus> Peers)
 {
-    /// <summary>Of the voters that have caught up, how many may be lost now with a quorum of them left.</summary>
+    /// <summary>The number of caught-up voters that can fail now without losing the quorum.</summary>
     public int FailuresTolerated { get; init; }
 
-    /// <summary>In a joint configuration, of the half that is worse off.</summary>
+    /// <summary>
+    /// The number of voters. In a joint configuration, it refers to the half that tolerates fewer failures.
+    /// </summary>
     public int Voters { get; init; }
 
-    /// <summary>Those that are reached from here, run, and do not lag.</summary>
+    /// <summary>The number of voters that are reachable from this silo, running and not lagging.</summary>
     public int VotersCaughtUp { get; init; }
 
-    /// <summary>Null: no peer that is heard of knows it.</summary>
+    /// <summary>The upgrade status, or <see langword="null"/> if no reporting peer knows the feature level.</summary>
     public UpgradeStatus? Upgrade { get; init; }
 
-    /// <summary>Since the group was restored, it grants nothing until then; null: it grants, or no leader is heard.</summary>
+    /// <summary>
+    /// The end of the grace period after a restore, during which the group grants nothing. It is <see langword="null"/>
+    /// if there is no grace period or no leader is reporting.
+    /// </summary>
     public DateTimeOffset? HeldBackUntil { get; init; }
 
-    /// <summary>Null: this silo has no peer and does not know it.</summary>
+    /// <summary>
+    /// The durability of acknowledged writes, or <see langword="null"/> if this silo has no peer and cannot determine
+    /// it.
+    /// </summary>
     public Durability? Durability { get; init; }
 
-    /// <summary>Of this silo, as last checked; null: there is none.</summary>
+    /// <summary>
+    /// The result of the last health check of this silo's database, or <see langword="null"/> if there is no database.
+    /// </summary>
     public Storage.DatabaseHealth? Database { get; init; }
 
-    /// <summary>Of the cluster, as configured; empty in the embedded host.</summary>
+    /// <summary>The configured silos of the cluster. The list is empty in the embedded host.</summary>
     public IReadOnlyList<SiloStatus> Silos { get; init; } = [];
 
-    /// <summary>Why this silo has no peer, or none that runs; null: it has one.</summary>
+    /// <summary>The reason why this silo has no running peer, or <see langword="null"/> if it has one.</summary>
     public string? Notice { get; init; }
 }
 
-/// <param name="State">"leader", "follower", "candidate", "learner", "comparing", "suspended", "quarantined", "stopped", "lost", "unknown".</param>
-/// <param name="Detail">Why, when the state is one of the last six.</param>
+/// <summary>The status of one peer.</summary>
+/// <param name="State">
+/// "leader", "follower", "candidate", "learner", "comparing", "suspended", "quarantined", "stopped", "lost" or
+/// "unknown".
+/// </param>
+/// <param name="Detail">The reason for the state, if the state is one of the last six.</param>
 public sealed record PeerStatus(
     long PeerId, string State, long Epoch, long Term, long LastIndex, long CommitIndex, long AppliedIndex,
     long SnapshotIndex, string? Detail)
 {
-    /// <summary>Where it is, in a cluster.</summary>
+    /// <summary>The silo that hosts the peer in a cluster.</summary>
     public string? Silo { get; init; }
 
-    /// <summary>Where it is stored, in an Orleans cluster, whose peers go from silo to silo.</summary>
+    /// <summary>The database that stores the peer in an Orleans cluster, where peers move between silos.</summary>
     public string? Database { get; init; }
 
     internal static PeerStatus From(ReplicaStatus status) => new(
@@ -57,17 +71,22 @@ public sealed record PeerStatus(
         status.SnapshotIndex, status.Detail);
 }
 
-/// <param name="Level">The feature level (rule 25).</param>
-/// <param name="Possible">What it may be raised to now, by an operator's word.</param>
-/// <param name="CanGoBack">The release before this one would serve the group.</param>
+/// <summary>The upgrade state of a group.</summary>
+/// <param name="Level">The current feature level (rule 25).</param>
+/// <param name="Possible">The highest level that an operator can confirm now.</param>
+/// <param name="CanGoBack">Whether the previous version can still serve the group.</param>
 public sealed record UpgradeStatus(int Level, int Possible, bool CanGoBack);
 
+/// <summary>The status of one silo.</summary>
 /// <param name="Link">"self", "up" or "down".</param>
 public sealed record SiloStatus(string SiloId, string Url, string Link)
 {
-    /// <summary>Where the other silos reach it, in an Orleans cluster.</summary>
+    /// <summary>The address at which other silos reach this silo in an Orleans cluster.</summary>
     public string? Address { get; init; }
 
-    /// <summary>As another silo has told it; null: it is not reached, has not told any, or is this one.</summary>
+    /// <summary>
+    /// The silo's latest report, or <see langword="null"/> if the silo is unreachable, has not reported, or is the
+    /// local silo.
+    /// </summary>
     public SiloReport? Report { get; init; }
 }

@@ -8,7 +8,7 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Makes and reads <see cref="GroupFact"/>: what a silo reports of one of its peers, to itself and to the other silos.
+/// Creates and interprets <see cref="GroupFact"/> messages, in which a silo reports the status of one of its peers.
 /// </summary>
 internal static class PeerStatusReport
 {
@@ -59,7 +59,7 @@ internal static class PeerStatusReport
         Replaces = addition.Replaces.Value,
     };
 
-    /// <summary>Whether the peer reports itself as the leader.</summary>
+    /// <summary>Returns whether the peer reports itself as the leader.</summary>
     public static bool Leads(GroupFact fact) => fact.LeaderPeerId == fact.PeerId && Runs(fact);
 
     public static bool Runs(GroupFact fact) => fact.State is "leader" or "follower" or "candidate" or "learner";

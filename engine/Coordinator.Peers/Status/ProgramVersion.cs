@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Coordinator.Grains;
 
-/// <summary>Which version this is, and of which commit it was built.</summary>
+/// <summary>The version of this build, including its commit.</summary>
 internal static class ProgramVersion
 {
     public static string Number { get; } =

@@ -2,7 +2,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>What came of an activation or re-activation (rules 2 and 4).</summary>
+/// <summary>The result of an activation or reactivation (rules 2 and 4).</summary>
 public abstract record ActivationResult
 {
     private ActivationResult()
@@ -10,24 +10,31 @@ public abstract record ActivationResult
     }
 
     /// <summary>
-    /// The epoch is this activation's and committed; all state was loaded after that, in one consistent read.
+    /// The activation's epoch is committed, and the state was loaded afterward in one consistent read.
     /// </summary>
     public sealed record Activated(LoadedPeer Peer) : ActivationResult;
 
-    /// <summary>No row: a lost peer; it comes back only under a new peer id (rule 1).</summary>
+    /// <summary>
+    /// The peer's row does not exist. The peer is lost and must be replaced by one with a new ID (rule 1).
+    /// </summary>
     public sealed record Missing : ActivationResult;
 
-    /// <summary>Another activation owns the peer: this one stops for good.</summary>
-    /// <param name="Epoch">The other's, as last read.</param>
+    /// <summary>Another activation owns the peer, so this activation stops permanently.</summary>
+    /// <param name="Epoch">The last known epoch of the other activation.</param>
     public sealed record Superseded(long Epoch) : ActivationResult;
 
-    /// <summary>The row is older than what it had acknowledged: the database went back in time. Quarantine.</summary>
+    /// <summary>
+    /// The row is older than a write that was acknowledged, so the database was rolled back. The peer must be
+    /// quarantined.
+    /// </summary>
     public sealed record WentBack(string Detail) : ActivationResult;
 
-    /// <summary>A row fails its checksum, is absent from a sequence, or contradicts another.</summary>
-    /// <param name="Row">Table, key and index, and what is wrong with it.</param>
+    /// <summary>A row has a wrong checksum, is missing from a sequence, or contradicts another row.</summary>
+    /// <param name="Row">The table, key and index of the row, and what is wrong with it.</param>
     public sealed record Corrupt(string Row) : ActivationResult;
 
-    /// <summary>The database could not be asked, or is refused for its settings. Worth trying again.</summary>
+    /// <summary>
+    /// The database is unreachable or was rejected because of its settings. The activation can be retried.
+    /// </summary>
     public sealed record Unavailable(Exception Reason) : ActivationResult;
 }

@@ -5,24 +5,22 @@ using NpgsqlTypes;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Takes peers over and back (rules 2 and 4). Invariant: state is loaded only after the epoch that it is loaded for has
-/// committed.
-/// </summary>
+/// <summary>Activates and reactivates peers (rules 2 and 4).</summary>
+/// <remarks>Invariant: the state is loaded only after the activation's epoch has committed.</remarks>
 internal sealed class Activations(DatabaseConnections connections, ConfirmedSteps schema, ILogger log)
 {
     private const int ReactivationTriesMax = 3;
 
-    /// <summary>An error that may pass is taken for damage when it has been the answer for so long.</summary>
+    /// <summary>How long a possibly transient read error must persist before it is treated as corruption.</summary>
     private static readonly TimeSpan DamagedAfter = TimeSpan.FromSeconds(15);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<PeerKey, InDoubt> _inDoubt = [];
 
-    /// <summary>Since when a peer's rows can't be read, though the server answers.</summary>
+    /// <summary>The time since which each peer's rows have been unreadable although the server responds.</summary>
     private readonly Dictionary<PeerKey, long> _unreadableSince = [];
 
-    /// <summary>The last activation of each peer that was loaded here, as its row names it.</summary>
+    /// <summary>The epoch and activation ID with which this instance last loaded each peer.</summary>
     private readonly Dictionary<PeerKey, (long Epoch, Guid Activation)> _loaded = [];
 
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
@@ -157,9 +155,10 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         return Takeover.Refused(new ActivationResult.Superseded(epoch));
     }
 
-    // The row lock puts this after a write in doubt; a write that has not begun meets another epoch (rule 4). A try
-    // of this very activation whose answer was lost is known by its mark: nobody else has taken over then. The number alone
-    // says too little: where the database went back in time, it was given to another activation as well.
+    // The row lock orders this update after a running write in doubt, and a write that has not started yet finds a
+    // different epoch (rule 4). An earlier attempt whose response was lost is recognized by its activation ID, which
+    // proves that no other activation has taken over. The epoch alone is not enough, because after a database rollback
+    // another activation can have the same epoch.
     private static async Task<Takeover?> TryTakeBackAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, Attempt attempt)
     {
@@ -183,7 +182,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         Takeover? taken = await reader.ReadAsync() ? new Takeover(reader.GetInt64(0), activation, reader.GetInt64(1)) : null;
 
-        // The row comes before the commit, and a failure of that after it: read to the end.
+        // The row arrives before the commit, and a commit failure arrives after the row, so read to the end.
         await reader.NextResultAsync();
         return taken;
     }
@@ -205,8 +204,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         if (storedEpoch < epoch || storedWriteSeq < acknowledgedWriteSeq)
         {
             return new ActivationResult.WentBack(
-                $"epoch {storedEpoch} and write_seq {storedWriteSeq} are stored, "
-                + $"{epoch} and {acknowledgedWriteSeq} were acknowledged");
+                $"the database has epoch {storedEpoch} and write_seq {storedWriteSeq}, but {epoch} and {acknowledgedWriteSeq} were acknowledged");
         }
 
         return storedEpoch > epoch ? new ActivationResult.Superseded(storedEpoch) : null;
@@ -228,17 +226,20 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         }
     }
 
-    /// <param name="Activation">As the row names it from now on.</param>
+    /// <summary>The result of raising a peer's epoch.</summary>
+    /// <param name="Activation">The activation ID that is now stored in the row.</param>
     private sealed record Takeover(long Epoch, Guid Activation, long SnapshotBytes, ActivationResult? Refusal = null)
     {
         public static Takeover Refused(ActivationResult refusal) => new(0, default, 0, refusal);
     }
 
-    /// <summary>One re-activation.</summary>
-    /// <param name="Earlier">Those from the same epoch whose answer was lost.</param>
-    /// <param name="From">The activation that had the epoch; null: it is not known here.</param>
+    /// <summary>One reactivation attempt.</summary>
+    /// <param name="Earlier">The IDs of earlier attempts from the same epoch whose responses were lost.</param>
+    /// <param name="From">
+    /// The ID of the activation that owned the epoch, or <see langword="null"/> if it is unknown.
+    /// </param>
     private sealed record Attempt(Guid Activation, Guid[] Earlier, Guid? From);
 
-    /// <summary>Re-activations from one epoch that were sent and not answered.</summary>
+    /// <summary>The reactivation attempts from one epoch that were sent without receiving a response.</summary>
     private sealed record InDoubt(long Epoch, List<Guid> Tries);
 }

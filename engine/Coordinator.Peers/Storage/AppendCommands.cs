@@ -5,18 +5,25 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// What nearly every write is, in a small statement for each peer: the HardState, entries that follow the stored log, and under load
-/// what was seen of other peers' storage. It costs the server a third of <see cref="WriteStatement"/>'s general one, under the same fence (rule 3). Invariant: a peer's row and log
-/// change together or not at all, and only on a row that matches.
+/// The fast path for the most common write, with one small statement per peer. It stores the hard state, appends
+/// entries to the log and, under load, records the sightings of other peers' storage. It costs the server a third as
+/// much as the general <see cref="WriteStatement"/> and uses the same fence (rule 3).
 /// </summary>
-/// <param name="hasBatches">The entries go into rows of <see cref="LogBatch"/>; else each into one of its own.</param>
+/// <remarks>
+/// Invariant: a peer's row and log change atomically, and only if the row matches the expected values.
+/// </remarks>
+/// <param name="hasBatches">
+/// Whether entries are stored in <see cref="LogBatch"/> rows instead of one row per entry.
+/// </param>
 internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatches) : IAsyncDisposable
 {
-    /// <summary>For more peers at once the general statement, which serves all of them in one go, is as cheap.</summary>
+    /// <summary>
+    /// The maximum number of peers for the fast path. With more peers, the single general statement is just as cheap.
+    /// </summary>
     public const int PeersMax = 3;
 
-    // A row that somebody else has locked is passed over, never waited for. Nothing is stored past the last index, and what
-    // follows it is above the commit index.
+    // Rows that another transaction has locked are skipped and never waited for. No entry is stored beyond the last
+    // index, and the appended entries are above the commit index.
     private const string Fence =
         """
         /* write */ WITH locked AS MATERIALIZED (
@@ -62,25 +69,26 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
             ELSE 'missing' END
         """;
 
-    // One for each number of peers.
+    // One batch for each possible number of peers.
     private readonly NpgsqlBatch[] _batches = [.. Enumerable.Range(0, PeersMax + 1).Select(peers => NewBatch(connection, hasBatches, peers))];
 
     public async Task PrepareAsync()
     {
-        // They share one statement on the server.
+        // All batches share one prepared statement on the server.
         for (int peers = 1; peers <= PeersMax; peers++)
             await _batches[peers].PrepareAsync();
     }
 
-    /// <param name="lastIndexes">Of each peer's log after its write.</param>
-    /// <returns>The server's word for each write.</returns>
+    /// <summary>Executes the writes.</summary>
+    /// <param name="lastIndexes">The last log index of each peer after its write.</param>
+    /// <returns>The outcome string that the server returned for each write.</returns>
     public async Task<string[]> ExecuteAsync(IReadOnlyList<PeerWrite> writes, long[] lastIndexes)
     {
         NpgsqlBatch batch = _batches[writes.Count];
         for (int i = 0; i < writes.Count; i++)
             Bind(batch.BatchCommands[i].Parameters, writes[i], lastIndexes[i]);
         string[] answers = new string[writes.Count];
-        // Only the end of the reader confirms the commit: see WriteStatement.
+        // The commit is confirmed only when the reader reaches its end. See WriteStatement.
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; i < answers.Length; i++, await reader.NextResultAsync())
             answers[i] = await reader.ReadAsync() ? reader.GetString(0) : "";

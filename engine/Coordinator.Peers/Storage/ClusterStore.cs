@@ -4,9 +4,8 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Bootstrap, and what it left. Invariant: a cluster row is inserted once, with the database's first peer (rule 1).
-/// </summary>
+/// <summary>Writes and reads the rows that the bootstrap creates.</summary>
+/// <remarks>Invariant: the cluster row is inserted once, together with the database's first peer (rule 1).</remarks>
 internal static class ClusterStore
 {
     private const string PeersQuery = "SELECT group_id, peer_id, storage_id, identity_checksum FROM coordinator.peer";
@@ -28,7 +27,7 @@ internal static class ClusterStore
             groups = reader.GetInt32(1);
             if (reader.GetInt32(2) != RowChecksums.Cluster(clusterId, groups))
             {
-                throw new CorruptRowException("table cluster: checksum");
+                throw new CorruptRowException("table cluster: checksum mismatch");
             }
         }
 
@@ -42,7 +41,7 @@ internal static class ClusterStore
         if (peers.FirstOrDefault(p => p.HardState.Commit != p.SnapshotIndex) is { } wrong)
         {
             throw new ArgumentException(
-                $"Peer {wrong.Key} has commit index {wrong.HardState.Commit}, its snapshot {wrong.SnapshotIndex}.",
+                $"The commit index {wrong.HardState.Commit} of peer {wrong.Key} differs from its snapshot index {wrong.SnapshotIndex}.",
                 nameof(peers));
         }
 
@@ -64,7 +63,7 @@ internal static class ClusterStore
         await transaction.CommitAsync();
     }
 
-    /// <summary>Part of the transaction in which a database takes part in a cluster.</summary>
+    /// <summary>Inserts the cluster row, as part of the transaction that joins the database to a cluster.</summary>
     public static async Task InsertAsync(NpgsqlConnection connection, Guid clusterId, int groups)
     {
         await using var command = new NpgsqlCommand(
@@ -73,7 +72,7 @@ internal static class ClusterStore
         await command.ExecuteNonQueryAsync();
     }
 
-    /// <summary>Whether there are peers, and none knows of a term after the first.</summary>
+    /// <summary>Returns whether the database has peers and none of them has seen a term after the first.</summary>
     public static async Task<bool> IsUntouchedAsync(NpgsqlConnection connection, Term first)
     {
         await using var command = new NpgsqlCommand(
@@ -82,7 +81,7 @@ internal static class ClusterStore
         return await command.ExecuteScalarAsync() is true;
     }
 
-    /// <summary>Null: the peer has no row.</summary>
+    /// <summary>Returns the peer's storage ID, or <see langword="null"/> if the peer has no row.</summary>
     public static async Task<Guid?> FindPeerAsync(NpgsqlConnection connection, PeerKey key)
     {
         await using var command = new NpgsqlCommand($"{PeersQuery} WHERE group_id = $1 AND peer_id = $2", connection);
@@ -106,7 +105,7 @@ internal static class ClusterStore
             var peer = new StoredPeer(key, reader.GetGuid(2));
             if (reader.GetInt32(3) != RowChecksums.Identity(key, peer.StorageId))
             {
-                throw new CorruptRowException($"table peer, peer {key}: checksum of storage_id");
+                throw new CorruptRowException($"table peer, peer {key}: checksum mismatch in storage_id");
             }
 
             peers.Add(peer);

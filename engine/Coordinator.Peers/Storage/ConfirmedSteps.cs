@@ -5,12 +5,18 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Takes the steps of the schema that wait for a feature level, when a peer of that level has been loaded (rule 25). Invariant: no peer
-/// fails to start for it; the schema before serves as well, and a later activation tries again.
+/// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (rule 25).
 /// </summary>
+/// <remarks>
+/// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later
+/// activation retries.
+/// </remarks>
 internal sealed class ConfirmedSteps(DatabaseConnections connections, int version, ILogger log)
 {
-    /// <summary>A try reads the level of every peer: one that holds the step back must not make each of thousands do that.</summary>
+    /// <summary>
+    /// The minimum time between attempts. Each attempt reads the level of every peer, which is too expensive to repeat
+    /// for thousands of activations while one peer blocks the migration.
+    /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
@@ -35,7 +41,10 @@ internal sealed class ConfirmedSteps(DatabaseConnections connections, int versio
         }
     }
 
-    /// <summary>0: its snapshot names none. Whoever reads all of it tells of that.</summary>
+    /// <summary>
+    /// Returns the feature level in the peer's snapshot, or 0 if it cannot be read. The code that parses the full
+    /// snapshot reports the error.
+    /// </summary>
     private static int LevelOf(LoadedPeer peer)
     {
         try

@@ -3,15 +3,18 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The connection string as given, with what rule 7 fixes laid over it. Invariant: no setting of role, database or
-/// caller outlives this, and nothing cancels a statement at the protocol's level.
+/// Builds the effective connection string by applying the settings that rule 7 requires on top of the given one.
 /// </summary>
+/// <remarks>
+/// Invariants: no role, database or caller setting overrides these settings. No statement is ever canceled at the
+/// protocol level.
+/// </remarks>
 internal static class ConnectionSettings
 {
-    // Session defaults sent at start-up: they win over ALTER ROLE and ALTER DATABASE, and a transaction pooler refuses
-    // them. The planner's settings keep the prepared statements on the primary keys, whatever the statistics say of
-    // tables that were just created or emptied. Do not add default_transaction_read_only: operators use it to freeze a
-    // database that another one replaces.
+    // These session defaults are sent at startup, so they override ALTER ROLE and ALTER DATABASE, and a transaction
+    // pooler rejects them. The planner settings keep the prepared statements on the primary keys regardless of the
+    // statistics of new or emptied tables. Do not add default_transaction_read_only, because operators use it to freeze
+    // a database that is being replaced.
     private const string SessionDefaults =
         """
         -c synchronous_commit=on
@@ -37,13 +40,18 @@ internal static class ConnectionSettings
     private const int KeepAliveIdleSeconds = 4;
     private const int KeepAliveIntervalSeconds = 2;
 
-    /// <summary>For so long a server that was away, or a standby, is not asked again.</summary>
+    /// <summary>How long a host that was unavailable or a standby is skipped before it is tried again.</summary>
     private const int HostRecheckSeconds = 1;
 
-    /// <summary>The writer, the epoch reader, the check, and <see cref="SharedMax"/> others.</summary>
+    /// <summary>
+    /// The pool size, which covers the writer, the epoch reader, the health check and <see cref="SharedMax"/> shared
+    /// connections.
+    /// </summary>
     private const int PoolMax = SharedMax + 4;
 
-    /// <summary>Activations, loads and snapshot chunks at one time; more wait.</summary>
+    /// <summary>
+    /// The maximum number of concurrent activations, loads and snapshot chunk writes. Further operations wait.
+    /// </summary>
     public const int SharedMax = 8;
 
     public static string Build(PeerDatabaseOptions options)
@@ -51,18 +59,18 @@ internal static class ConnectionSettings
         NpgsqlConnectionStringBuilder settings = ConnectionStringReader.Read(options.ConnectionString);
         if (string.IsNullOrWhiteSpace(settings.Host))
         {
-            throw new DatabaseRefusedException("The connection string names no Host.");
+            throw new DatabaseRefusedException("The connection string does not specify a Host.");
         }
 
         if (options.DataSource is null && settings.Host.Contains(',', StringComparison.Ordinal))
         {
             throw new DatabaseRefusedException(
-                $"The connection string names several hosts ({settings.Host}): a peer's state lives on one server.");
+                $"The connection string specifies several hosts ({settings.Host}), but a peer's state must be stored on a single PostgreSQL server.");
         }
 
         if (options.DataSource is null && settings.Multiplexing)
         {
-            throw new DatabaseRefusedException("Multiplexing in the connection string is not supported: remove it.");
+            throw new DatabaseRefusedException("Multiplexing is not supported. Remove it from the connection string.");
         }
 
         settings.Options = $"{settings.Options} {SessionDefaults.ReplaceLineEndings(" ")}".TrimStart();
@@ -90,11 +98,13 @@ internal static class ConnectionSettings
     }
 
     /// <summary>
-    /// With PostgreSQL's built-in types alone: nothing here uses others, and reading the server's list of them would cost it as
-    /// much as the connection itself. Of several hosts the one that takes writes.
+    /// Creates a data source. Type loading is disabled, because only built-in types are used and loading costs the
+    /// server as much as the connection itself. With several hosts, the data source connects to the writable one.
     /// </summary>
-    /// <param name="application">As whose connections these log in; null: as the connection string says.</param>
-    /// <param name="initialize">What each connection goes through first; null: nothing.</param>
+    /// <param name="application">
+    /// The data source whose credentials to use, or <see langword="null"/> to use those in the connection string.
+    /// </param>
+    /// <param name="initialize">An optional initializer that runs on each new connection.</param>
     public static NpgsqlDataSource Source(
         string connectionString, NpgsqlDataSource? application, Func<NpgsqlConnection, Task>? initialize = null)
     {
@@ -105,7 +115,7 @@ internal static class ConnectionSettings
         if (initialize is not null)
         {
             builder.UsePhysicalConnectionInitializer(
-                _ => throw new NotSupportedException("Connections are opened asynchronously."), initialize);
+                _ => throw new NotSupportedException("Connections must be opened asynchronously."), initialize);
         }
         if (builder.ConnectionStringBuilder.Host?.Contains(',', StringComparison.Ordinal) != true)
             return builder.Build();

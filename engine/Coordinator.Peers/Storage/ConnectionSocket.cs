@@ -3,24 +3,24 @@ using System.Runtime.CompilerServices;
 using Npgsql;
 using Npgsql.Internal;
 
-// The connector is Npgsql's own business and may change with any version: see below for why it is reached for.
+// The connector is internal to Npgsql and can change in any version. The type comment below explains why it is used.
 #pragma warning disable NPG9001
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Closes the socket under a command in flight. Npgsql itself only offers a cancel request, which is what rule 7
-/// forbids: a cancelled wait for a synchronous standby answers success. So this reaches for the socket in its
-/// connector, which the exact package version pins; another version without it fails at the first connection, not at
-/// the first fault.
-/// </summary>
+/// <summary>Provides access to a connection's socket, so that it can be closed while a command is in flight.</summary>
+/// <remarks>
+/// Npgsql offers only a cancel request, which rule 7 forbids, because a canceled wait for a synchronous standby reports
+/// success. This class therefore reads a private field of the connector, and the package version is pinned. An
+/// incompatible version fails on the first connection instead of during the first outage.
+/// </remarks>
 internal static class ConnectionSocket
 {
-    /// <summary>The connection's socket; throws when it cannot be reached.</summary>
+    /// <summary>Returns the connection's socket, or throws if it is not accessible.</summary>
     public static Socket Of(NpgsqlConnection connection) =>
         ConnectorOf(connection) is { } connector && SocketOf(connector) is { } socket
             ? socket
-            : throw new InvalidOperationException("The connection has no socket: it is not open.");
+            : throw new InvalidOperationException("The connection has no socket because it is not open.");
 
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Connector")]
     private static extern NpgsqlConnector? ConnectorOf(NpgsqlConnection connection);

@@ -3,15 +3,16 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Reads a PostgreSQL connection string in any of the forms that people have: Npgsql's, a URI, or the words of libpq.
-/// Invariant: no message repeats what was not understood, since it may be a password or a part of one.
-/// </summary>
+/// <summary>Parses a PostgreSQL connection string in Npgsql, URI or libpq keyword/value format.</summary>
+/// <remarks>Invariant: error messages never include unrecognized input, because it can contain a password.</remarks>
 public static class ConnectionStringReader
 {
-    private const string QuoteHint = "A value that holds ; = or spaces goes in quotes: Password='…'.";
+    private const string QuoteHint = "Quote any value that contains ; = or spaces, for example Password='…'.";
 
-    /// <exception cref="DatabaseRefusedException">It cannot be read; the message says where, and what to do.</exception>
+    /// <summary>Parses a connection string.</summary>
+    /// <exception cref="DatabaseRefusedException">
+    /// The string is invalid. The message says where, and how to fix it.
+    /// </exception>
     public static NpgsqlConnectionStringBuilder Read(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -21,14 +22,15 @@ public static class ConnectionStringReader
         CheckWhatIsShown(settings);
         if (!settings.ShouldSerialize("GSS Encryption Mode"))
         {
-            // Npgsql tries Kerberos first, which costs time and a warning wherever there is none.
+            // By default Npgsql tries Kerberos first, which takes time and causes a warning where Kerberos is not
+            // available.
             settings.GssEncryptionMode = GssEncryptionMode.Disable;
         }
 
         return settings;
     }
 
-    internal static DatabaseRefusedException Refused(string problem) => new($"The connection string cannot be read: {problem}");
+    internal static DatabaseRefusedException Refused(string problem) => new($"The connection string is invalid: {problem}");
 
     private static NpgsqlConnectionStringBuilder ReadNpgsql(string text)
     {
@@ -39,16 +41,16 @@ public static class ConnectionStringReader
         }
         catch (ArgumentException)
         {
-            throw Refused($"it is not of the form Host=…;Username=…;Password=…;Database=…. {QuoteHint}");
+            throw Refused($"expected the format Host=…;Username=…;Password=…;Database=…. {QuoteHint}");
         }
 
         NpgsqlConnectionStringBuilder settings = new();
-        string place = "its first setting";
+        string place = "the first setting";
         foreach (string key in given.Keys)
         {
             if (!settings.ContainsKey(key))
             {
-                throw Refused($"{place} has a name that is not known. {QuoteHint}");
+                throw Refused($"{place} has an unknown name. {QuoteHint}");
             }
 
             Set(settings, key, (string)given[key]);
@@ -58,7 +60,8 @@ public static class ConnectionStringReader
         return settings;
     }
 
-    /// <param name="key">One that Npgsql knows.</param>
+    /// <summary>Sets one connection setting.</summary>
+    /// <param name="key">A keyword that Npgsql supports.</param>
     internal static void Set(NpgsqlConnectionStringBuilder settings, string key, string value)
     {
         try
@@ -67,12 +70,13 @@ public static class ConnectionStringReader
         }
         catch (Exception e) when (e is ArgumentException or FormatException or InvalidCastException or OverflowException)
         {
-            // Not the exception either: it holds the value.
-            throw Refused($"the value of {key} is not one that is allowed there.");
+            // Omit the inner exception too, because its message contains the value.
+            throw Refused($"the value of {key} is not valid.");
         }
     }
 
-    // These are named in logs and messages. A password that strayed into one, for want of a separator, must not be.
+    // These values appear in logs and messages, so reject any that may contain a password because of a missing
+    // separator.
     private static void CheckWhatIsShown(NpgsqlConnectionStringBuilder settings)
     {
         foreach ((string name, string? value) in new[]
@@ -82,15 +86,16 @@ public static class ConnectionStringReader
             if (value?.Contains('=', StringComparison.Ordinal) == true
                 || (name == "Host" && !isFolder && value?.Any(char.IsWhiteSpace) == true))
             {
-                throw Refused($"the {name} in it seems to hold further settings. Put a ; between them. {QuoteHint}");
+                throw Refused($"the {name} value appears to contain other settings. Separate settings with a semicolon. {QuoteHint}");
             }
 
-            // me:secret or me:secret@db, of a URI without its beginning. A user of some platforms is me@db, and a port follows a host.
+            // Detect me:secret and me:secret@db, which come from a URI without its scheme. Allow me@db as a user name,
+            // which some platforms use, and host:port as a host.
             bool hasColon = value?.Contains(':', StringComparison.Ordinal) == true;
             bool hasAt = value?.Contains('@', StringComparison.Ordinal) == true;
             if (name == "Host" ? hasAt && !isFolder : hasColon && (hasAt || (name == "Username" && settings.Password is null)))
             {
-                throw Refused($"the {name} in it seems to hold a password too. That is a setting of its own: Password='…'.");
+                throw Refused($"the {name} value appears to contain a password. Specify the password separately as Password='…'.");
             }
         }
     }

@@ -3,17 +3,18 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The form that hosting platforms give: <c>postgres://me:secret@host:5433/db?sslmode=require</c>, with postgresql, a
-/// driver's name (<c>postgresql+psycopg</c>) or <c>jdbc:</c> before it too.
+/// Parses the URI format that hosting platforms provide, such as
+/// <c>postgres://me:secret@host:5433/db?sslmode=require</c>. The scheme can also be <c>postgresql</c>, include a driver
+/// name (<c>postgresql+psycopg</c>) or have a <c>jdbc:</c> prefix.
 /// </summary>
 internal static partial class ConnectionUri
 {
     private const string EncodeHint =
-        "In a URI the characters / ? # @ : and % of a password are written as %2F %3F %23 %40 %3A and %25.";
+        "In a URI, encode the characters / ? # @ : and % in a password as %2F %3F %23 %40 %3A and %25.";
 
     public static bool IsUri(string text) => Scheme().IsMatch(text);
 
-    /// <summary>As libpq names them.</summary>
+    /// <summary>Returns the settings in the URI under their libpq names.</summary>
     public static IReadOnlyList<KeyValuePair<string, string>> Read(string text)
     {
         string rest = text.Trim()[Scheme().Match(text.Trim()).Length..];
@@ -21,7 +22,7 @@ internal static partial class ConnectionUri
         (string authority, string database) = Cut(rest, '/');
         if (database.AsSpan().ContainsAny('@', '/'))
         {
-            throw ConnectionStringReader.Refused($"its database holds a / or @, or a password does. {EncodeHint}");
+            throw ConnectionStringReader.Refused($"the database name or the password contains / or @. {EncodeHint}");
         }
 
         List<KeyValuePair<string, string>> settings = [];
@@ -50,7 +51,7 @@ internal static partial class ConnectionUri
             string port = hasPort ? server[(colon + 1)..] : "";
             if (!port.All(char.IsAsciiDigit))
             {
-                throw ConnectionStringReader.Refused($"its port is not a number. {EncodeHint}");
+                throw ConnectionStringReader.Refused($"the port is not a number. {EncodeHint}");
             }
 
             Add("host", (hasPort ? server[..colon] : server).Trim('[', ']'));

@@ -1,9 +1,12 @@
 namespace Coordinator.Grains.Storage;
 
-/// <summary>A row that fails its checksum, is absent from a sequence, or contradicts another.</summary>
+/// <summary>
+/// The exception that is thrown when a row has a wrong checksum, is missing from a sequence, or contradicts another
+/// row.
+/// </summary>
 public sealed class CorruptRowException(string row)
-    : DatabaseRefusedException($"Stored data is damaged: {row}. Restore it from a backup or replace the peer.")
+    : DatabaseRefusedException($"Stored data is corrupt: {row}. Restore it from a backup or replace the peer.")
 {
-    /// <summary>Table, key and index, and what is wrong with it.</summary>
+    /// <summary>The table, key and index of the row, and what is wrong with it.</summary>
     public string Row { get; } = row;
 }

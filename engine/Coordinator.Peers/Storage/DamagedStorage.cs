@@ -3,24 +3,27 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Tells damage on a server's disk from a server that can't be used now: it answers, and can't read what it has stored. That
-/// concerns the peers whose rows were asked for, and no others (rule 9).
+/// Distinguishes disk corruption from an unavailable PostgreSQL server. With corruption, the server responds but cannot
+/// read its data. This affects only the peers whose rows were requested (rule 9).
 /// </summary>
 internal static class DamagedStorage
 {
-    /// <summary>What is damaged; null: nothing says so.</summary>
+    /// <summary>
+    /// Describes the corruption that the exception indicates, or returns <see langword="null"/> if it indicates none.
+    /// </summary>
     public static string? Describe(Exception problem) => problem switch
     {
         CorruptRowException damaged => damaged.Row,
-        // A page that doesn't fit its checksum or its form, a file that is too short, parts of a value that are missing, an index
-        // that contradicts its table.
+        // These codes cover a page with a wrong checksum or header, a truncated file, missing chunks of a value, and an
+        // index that contradicts its table.
         PostgresException { SqlState: PostgresErrorCodes.DataCorrupted or PostgresErrorCodes.IndexCorrupted } said => DescribeAnswer(said),
         _ => null,
     };
 
     /// <summary>
-    /// What is damaged, if the same is said again and again: a disk or network volume may fail for a moment too, and without checksums
-    /// of its pages a server stumbles over damaged ones in any way; null: nothing says so.
+    /// Describes an error that indicates corruption only if it persists, or returns <see langword="null"/> for other
+    /// errors. A disk or network volume can fail briefly. Without page checksums, a corrupt page can also cause
+    /// arbitrary errors.
     /// </summary>
     public static string? DescribeIfItLasts(Exception problem) => problem is PostgresException
     {
@@ -30,5 +33,5 @@ internal static class DamagedStorage
         ? DescribeAnswer(said)
         : null;
 
-    private static string DescribeAnswer(PostgresException said) => $"PostgreSQL can't read it: {said.MessageText} ({said.SqlState})";
+    private static string DescribeAnswer(PostgresException said) => $"PostgreSQL cannot read the data: {said.MessageText} ({said.SqlState})";
 }

@@ -5,18 +5,25 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// How an application's data source logs in: with passwords that are renewed, and certificates that its connection string doesn't name. Its
-/// connections themselves can't be used, since their settings are the application's (rule 7), and so is their number. Npgsql keeps
-/// this to itself, so it is reached for as in <see cref="ConnectionSocket"/>.
+/// Reuses the credentials of an application's data source, including rotating passwords and certificates that are not
+/// in its connection string.
 /// </summary>
+/// <remarks>
+/// The application's own connections cannot be used, because the application controls their settings (rule 7) and their
+/// number. Npgsql does not expose the credentials, so this class accesses private members, as
+/// <see cref="ConnectionSocket"/> does.
+/// </remarks>
 internal static class DataSourceLogin
 {
     private const string Handler = "Npgsql.Internal.TransportSecurityHandler, Npgsql";
 
-    /// <summary>Each new connection of <paramref name="builder"/> logs in as one of <paramref name="source"/> would then.</summary>
+    /// <summary>
+    /// Configures <paramref name="builder"/> so that each new connection authenticates with the current credentials of
+    /// <paramref name="source"/>.
+    /// </summary>
     public static void Share(NpgsqlDataSource source, NpgsqlDataSourceBuilder builder)
     {
-        // A password in a file is found by the string.
+        // If the connection string names a password file, Npgsql reads the password from there.
         if (builder.ConnectionStringBuilder.Passfile is null)
         {
             builder.ConnectionStringBuilder.Password = null;
@@ -29,7 +36,10 @@ internal static class DataSourceLogin
             builder.UseRootCertificatesCallback(RootCertificatesOf(handler)!);
     }
 
-    /// <summary>Null: there is none, or it is found elsewhere, as in PGPASSWORD.</summary>
+    /// <summary>
+    /// Returns the data source's password, or <see langword="null"/> if there is none or it comes from elsewhere, such
+    /// as <c>PGPASSWORD</c>.
+    /// </summary>
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "GetPassword")]
     private static extern ValueTask<string?> PasswordOf(NpgsqlDataSource source, bool async, CancellationToken cancellationToken);
 

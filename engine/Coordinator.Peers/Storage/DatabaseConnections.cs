@@ -3,15 +3,18 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// The connections to one database. Invariant: whoever gets one gets a session whose settings were verified when it was
-/// made (rule 7), and none while the last check refuses the server.
-/// </summary>
+/// <summary>The connection pool of one database.</summary>
+/// <remarks>
+/// Invariants: the settings of every connection were verified when it was opened (rule 7). No connection is handed out
+/// while the last health check rejects the server.
+/// </remarks>
 internal sealed class DatabaseConnections : IAsyncDisposable
 {
     private const int VerifyTimeoutSeconds = 5;
 
-    /// <summary>What a slow disk still reads, or writes together with the server's own log.</summary>
+    /// <summary>
+    /// The minimum assumed throughput of a slow disk, for reads and for writes including the server's write-ahead log.
+    /// </summary>
     private const int BytesPerSecondMin = 2 * 1024 * 1024;
 
     private readonly NpgsqlDataSource _source;
@@ -40,7 +43,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public TimeProvider Time => _time;
 
-    /// <summary>Set by the check; while not empty, nothing is read or written but by the check itself.</summary>
+    /// <summary>
+    /// The unmet server requirements that the health check found. While the list is not empty, only the health check
+    /// can access the database.
+    /// </summary>
     public IReadOnlyList<string> Refusals
     {
         get => _refusals;
@@ -48,8 +54,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     }
 
     /// <summary>
-    /// Increases with each <see cref="Discard"/>. A caller that keeps a connection reads the value before it connects, and
-    /// reconnects when the value has changed.
+    /// A counter that each <see cref="Discard"/> increments. A caller that keeps a connection reads the value before it
+    /// connects, and reconnects when the value has changed.
     /// </summary>
     public int Generation => Volatile.Read(ref _generation);
 
@@ -63,7 +69,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         Interlocked.Increment(ref _generation);
     }
 
-    /// <exception cref="DatabaseRefusedException">The connection's database is read-only, and all connections are retired.</exception>
+    /// <summary>Verifies that the connection's database is writable.</summary>
+    /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
     public async Task RequireWritableAsync(NpgsqlConnection connection)
     {
         if (await ServerRequirements.ReadAsync(connection) is { IsReadOnly: true } settings)
@@ -73,7 +80,9 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         }
     }
 
-    /// <summary>Keeps the last warning of the server that casts no doubt on a commit, until the check tells it.</summary>
+    /// <summary>
+    /// Stores the latest server warning that does not affect a commit, so that the health check can log it.
+    /// </summary>
     public void KeepWarning(PostgresNotice warning) => _warning = warning;
 
     public PostgresNotice? TakeWarning() => Interlocked.Exchange(ref _warning, null);
@@ -83,7 +92,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             ? Task.FromException<NpgsqlConnection>(Refused(refusals))
             : OpenForCheckAsync(cancellationToken);
 
-    /// <summary>Also while the last check refuses the server.</summary>
+    /// <summary>Opens a connection even if the last health check rejected the server.</summary>
     public async Task<NpgsqlConnection> OpenForCheckAsync(CancellationToken cancellationToken)
     {
         await _reconnection.WaitAsync(cancellationToken);
@@ -97,8 +106,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         {
             _reconnection.Failed();
             throw new NpgsqlException(
-                "The PostgreSQL server has no connection left for this silo, which takes up to 20: raise max_connections, or the "
-                + $"limit of its role or database. The server says: {e.MessageText}.",
+                $"The PostgreSQL server has no free connection for this Coordinator server, which uses up to 20. Increase max_connections or the connection limit of the role or database. PostgreSQL reported: {e.MessageText}.",
                 e);
         }
         catch (Exception e) when (e is not OperationCanceledException)
@@ -109,12 +117,12 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     }
 
     /// <summary>
-    /// Runs <paramref name="command"/> on a shared connection, watched. Cancelling closes the socket: what the server
-    /// makes of the command is then unknown.
+    /// Runs <paramref name="command"/> on a shared connection under a watchdog. Cancellation closes the socket, which
+    /// leaves the outcome of the command unknown.
     /// </summary>
-    /// <param name="bytes">What it reads or writes, for which it has more time.</param>
-    /// <exception cref="UnconfirmedException">A synchronous standby has not confirmed it.</exception>
-    /// <exception cref="CorruptRowException">The server can't read what it has stored.</exception>
+    /// <param name="bytes">The amount of data that the command reads or writes, which extends its timeout.</param>
+    /// <exception cref="UnconfirmedException">A synchronous standby did not confirm the commit.</exception>
+    /// <exception cref="CorruptRowException">The server cannot read its stored data.</exception>
     public async Task<T> UseAsync<T>(
         Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken, long bytes = 0)
     {
@@ -143,12 +151,13 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         }
     }
 
-    /// <summary>What a command has beyond its time-out for so much that it reads or writes: without it a slow disk would never be done.</summary>
+    /// <summary>
+    /// Returns the extra time that a command gets for reading or writing the given number of bytes. Without it, a large
+    /// command on a slow disk would always time out.
+    /// </summary>
     public static TimeSpan TimeFor(long bytes) => TimeSpan.FromSeconds((double)bytes / BytesPerSecondMin);
 
-    /// <summary>
-    /// Whether <paramref name="e"/> says that the database cannot be used now, not that this program is wrong.
-    /// </summary>
+    /// <summary>Returns whether <paramref name="e"/> indicates an unavailable database rather than a bug.</summary>
     public static bool IsFault(Exception e) =>
         e is NpgsqlException or DatabaseRefusedException or UnconfirmedException or TimeoutException or SocketException
             or IOException;
@@ -156,7 +165,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     public ValueTask DisposeAsync() => _source.DisposeAsync();
 
     internal static DatabaseRefusedException Refused(IReadOnlyList<string> refusals) =>
-        new($"The PostgreSQL server is refused: {string.Join("; ", refusals)}.") { Refusals = refusals };
+        new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", refusals)}.") { Refusals = refusals };
 
     private static async Task VerifyAsync(NpgsqlConnection connection)
     {
@@ -167,7 +176,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             throw Refused(refusals);
         }
 
-        // The time-outs of a role or database would end the sessions of a group at rest. Not every version knows both.
+        // Timeouts that are set on the role or database would close the sessions of a quiesced group. Not every
+        // PostgreSQL version has both settings.
         await using var timeouts = new NpgsqlCommand(
             """
             SELECT count(set_config(name, '0', false)) FROM (VALUES ('idle_session_timeout'), ('transaction_timeout')) AS known (name)
@@ -177,7 +187,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         timeouts.CommandTimeout = VerifyTimeoutSeconds;
         await timeouts.ExecuteNonQueryAsync();
 
-        // Not every platform of the server can see a client's death while a statement runs; there it stays off.
+        // Some server platforms cannot detect a disconnected client during a statement. The setting stays off on those.
         await using var command = new NpgsqlCommand("SET client_connection_check_interval = '2s'", connection);
         command.CommandTimeout = VerifyTimeoutSeconds;
         try

@@ -2,11 +2,11 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>Looks at a database before anything is made in it.</summary>
+/// <summary>Inspects a database before anything is created in it.</summary>
 public static class DatabaseContents
 {
-    /// <summary>Whether any silo has kept something there.</summary>
-    /// <exception cref="NpgsqlException">The database cannot be used.</exception>
+    /// <summary>Returns whether the database contains a Coordinator schema.</summary>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<bool> HasClusterAsync(string connectionString)
     {
         NpgsqlConnectionStringBuilder settings = ConnectionStringReader.Read(connectionString);

@@ -1,11 +1,16 @@
 namespace Coordinator.Grains.Storage;
 
-/// <summary>What the last check of a database found (rule 7).</summary>
-/// <param name="CheckedAt">When the last check that got an answer ended.</param>
-/// <param name="Available">Whether the last check got an answer.</param>
-/// <param name="Refusals">Settings under which nothing is written; empty when all is well.</param>
-/// <param name="OldestSnapshotAge">Of any session in this database, and of any standby; null: none open.</param>
-/// <param name="SnapshotAlarm">The oldest snapshot is over the option's age.</param>
+/// <summary>The result of the last health check of a database (rule 7).</summary>
+/// <param name="CheckedAt">The end time of the last check that received a response.</param>
+/// <param name="Available">Whether the last check received a response.</param>
+/// <param name="Refusals">
+/// The unmet server requirements, which block all writes. Empty if the server is healthy.
+/// </param>
+/// <param name="OldestSnapshotAge">
+/// The age of the oldest MVCC snapshot of any session in this database or any standby, or <see langword="null"/> if
+/// none is open.
+/// </param>
+/// <param name="SnapshotAlarm">Whether the oldest snapshot exceeds the configured age.</param>
 public sealed record DatabaseHealth(
     DateTimeOffset CheckedAt,
     bool Available,
@@ -13,14 +18,19 @@ public sealed record DatabaseHealth(
     TimeSpan? OldestSnapshotAge,
     bool SnapshotAlarm)
 {
-    /// <summary>Other roles have sessions in this database whose age this one may not see: it lacks pg_read_all_stats.</summary>
+    /// <summary>
+    /// Whether other roles have sessions whose age this role cannot see, because it lacks <c>pg_read_all_stats</c>.
+    /// </summary>
     public bool SnapshotsHidden { get; init; }
 
     /// <summary>
-    /// By how much the server's clock is ahead of this machine's, at the least; null: not measured.
+    /// A lower bound on how far the PostgreSQL server's clock is ahead of this machine's clock, or
+    /// <see langword="null"/> if it was not measured.
     /// </summary>
     public TimeSpan? ClockOffset { get; init; }
 
-    /// <summary>PostgreSQL's system identifier: two databases with one are lost together. 0: not known yet.</summary>
+    /// <summary>
+    /// The PostgreSQL system identifier, or 0 if it is not known yet. Databases with the same identifier fail together.
+    /// </summary>
     public long System { get; init; }
 }

@@ -4,11 +4,13 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The first connection: waits for a server that is starting, takes no refusal for a delay, migrates.
+/// Opens the first connection to a database and migrates its schema. It waits for a server that is starting, but does
+/// not retry after a rejection.
 /// </summary>
 internal static class DatabaseOpener
 {
-    /// <returns>The version of the schema.</returns>
+    /// <summary>Connects to the database and migrates its schema.</summary>
+    /// <returns>The schema version.</returns>
     public static async Task<int> MigrateAsync(
         DatabaseConnections connections, PeerDatabaseOptions options, ILogger log, CancellationToken cancellationToken)
     {
@@ -23,17 +25,20 @@ internal static class DatabaseOpener
             cancellationToken);
         try
         {
-            // The pause before the next try is the connections' own.
+            // Pass no retry delay, because DatabaseConnections applies its own backoff.
             await WaitAsync(OpenAsync, options.OpenTimeout, TimeSpan.Zero, connections.Time, log, cancellationToken);
             return version;
         }
         catch (PostgresException e) when (!IsDelay(e))
         {
-            throw new DatabaseRefusedException($"PostgreSQL refuses: {e.MessageText} ({e.SqlState}).", e);
+            throw new DatabaseRefusedException($"PostgreSQL rejected the request: {e.MessageText} ({e.SqlState}).", e);
         }
     }
 
-    /// <summary>Tries until the server is there, for as long as <paramref name="patience"/>. What it refuses is told at once.</summary>
+    /// <summary>
+    /// Retries until the server is available or <paramref name="patience"/> has elapsed. A rejection is thrown
+    /// immediately.
+    /// </summary>
     public static async Task WaitAsync(
         Func<Task> open, TimeSpan patience, TimeSpan pause, TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {

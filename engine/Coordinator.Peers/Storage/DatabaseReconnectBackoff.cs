@@ -1,8 +1,8 @@
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Back-off shared by all who connect to one database: after a failure nobody tries again before a pause that doubles,
-/// with jitter. Thread-safe.
+/// An exponential backoff with jitter that all connections to one database share. After a failure, every caller waits
+/// for the delay. This type is thread-safe.
 /// </summary>
 internal sealed class DatabaseReconnectBackoff(TimeSpan delayMin, TimeSpan delayMax, TimeProvider time)
 {
@@ -10,7 +10,7 @@ internal sealed class DatabaseReconnectBackoff(TimeSpan delayMin, TimeSpan delay
     private TimeSpan _delay;
     private long _since;
 
-    /// <summary>Waits until a connection may be tried.</summary>
+    /// <summary>Waits until the next connection attempt is allowed.</summary>
     public Task WaitAsync(CancellationToken cancellationToken)
     {
         TimeSpan left;
@@ -26,7 +26,7 @@ internal sealed class DatabaseReconnectBackoff(TimeSpan delayMin, TimeSpan delay
     {
         lock (_gate)
         {
-            // Those who failed together count as one.
+            // Concurrent failures count as one.
             if (time.GetElapsedTime(_since) < _delay)
             {
                 return;

@@ -1,6 +1,9 @@
 namespace Coordinator.Grains.Storage;
 
-/// <summary>The database is one that must not be used as it is; the message says why and what to do.</summary>
+/// <summary>
+/// The exception that is thrown when a database must not be used in its current state. The message gives the reason and
+/// the remedy.
+/// </summary>
 public class DatabaseRefusedException : Exception
 {
     public DatabaseRefusedException(string message)
@@ -17,13 +20,15 @@ public class DatabaseRefusedException : Exception
     internal IReadOnlyList<string>? Refusals { get; init; }
 }
 
-/// <summary>The schema was written by a newer version of this program.</summary>
+/// <summary>The exception that is thrown when the schema was written by a newer version of Coordinator.</summary>
 public sealed class SchemaTooNewException(int stored, int known)
     : DatabaseRefusedException(
-        $"The database's schema has version {stored}, this program knows versions up to {known}: "
-        + "start the newer program, or point this one at another database.");
+        $"The database schema has version {stored}, but this build supports only versions up to {known}. Run a newer version of Coordinator, or use another database.");
 
-/// <summary>Bootstrap met a database that already holds a cluster or peers (rule 1). Nothing was changed.</summary>
+/// <summary>
+/// The exception that is thrown when a bootstrap finds that the database already contains a cluster or peers (rule 1).
+/// The database is unchanged.
+/// </summary>
 public sealed class AlreadyBootstrappedException(string found)
     : DatabaseRefusedException(
-        $"The database already holds {found}; a cluster is bootstrapped once, in empty databases.");
+        $"The database already contains {found}. A cluster can be bootstrapped only once, in empty databases.");

@@ -3,16 +3,16 @@ using System.Text;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Writes a small file whole: after a power failure it has the text before or the new one, never half of it or none. Without the
-/// flushes an empty file may have the name.
+/// Writes small files atomically. After a power failure, a file has either its old or its new content. Without the
+/// flushes, the file could be left empty.
 /// </summary>
 internal static class DurableFile
 {
-    /// <summary>Returns when it is on the disk.</summary>
+    /// <summary>Writes the file, and returns when it is durable.</summary>
     public static void Write(string path, string text) =>
         Write(path, text, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write });
 
-    /// <summary>The same of a file that the silo's user alone can read.</summary>
+    /// <summary>Durably writes a file that only the current user can read.</summary>
     public static void WriteSecret(string path, string text)
     {
         FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.Write };
@@ -21,7 +21,10 @@ internal static class DurableFile
         Write(path, text, options);
     }
 
-    /// <summary>Null: there is none, or one without a word in it, as a power failure leaves a file that was not flushed.</summary>
+    /// <summary>
+    /// Returns the file's text, or <see langword="null"/> if the file is missing or blank. A power failure can leave an
+    /// unflushed file blank.
+    /// </summary>
     public static string? Read(string path) =>
         File.Exists(path) && File.ReadAllText(path) is var text && text.Any(c => c != '\0' && !char.IsWhiteSpace(c)) ? text : null;
 

@@ -5,10 +5,11 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Reads the epochs of all peers for all who wait (rule 6). Invariant: an answer comes from a SELECT that began after
-/// the question; whoever asks while one is on its way waits for the next.
-/// </summary>
+/// <summary>Reads the epochs of all peers with one query for all waiting callers (rule 6).</summary>
+/// <remarks>
+/// Invariant: each result comes from a SELECT that started after the request. A caller that arrives during a query
+/// waits for the next one.
+/// </remarks>
 internal sealed class EpochReader(DatabaseConnections connections, ILogger log) : IAsyncDisposable
 {
     private readonly Lock _gate = new();
@@ -95,7 +96,7 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
         }
         catch (Exception e)
         {
-            // Whatever it was: no answer, and the next question gets a connection of its own.
+            // After any error, return no result and use a new connection for the next request.
             StorageLog.EpochsNotRead(log, e.Message);
             await DropAsync();
             return null;

@@ -4,14 +4,15 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Makes the names in a folder durable: without it a power failure may bring an old file back under its name. Windows does
-/// that with the file itself.
+/// Flushes the entries of a directory to disk. Without this, a power failure can undo a rename. On Windows, flushing
+/// the file is sufficient.
 /// </summary>
 public static class FolderFlush
 {
     private const int ReadOnly = 0;
 
-    /// <exception cref="IOException">It is not known to be durable.</exception>
+    /// <summary>Flushes the directory.</summary>
+    /// <exception cref="IOException">The flush failed, so the entries may not be durable.</exception>
     public static void Flush(string folder)
     {
         if (OperatingSystem.IsWindows())
@@ -34,13 +35,13 @@ public static class FolderFlush
         }
         finally
         {
-            // Nothing was written through it.
+            // Ignore the result, because nothing was written through this descriptor.
             _ = Close(descriptor);
         }
     }
 
     private static IOException Failure(string folder) =>
-        new($"The folder {folder} cannot be flushed to disk: {new Win32Exception(Marshal.GetLastPInvokeError()).Message}.");
+        new($"Failed to flush the directory {folder} to disk: {new Win32Exception(Marshal.GetLastPInvokeError()).Message}.");
 
     [DllImport("libc", EntryPoint = "open", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

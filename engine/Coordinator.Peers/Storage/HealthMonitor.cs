@@ -3,13 +3,16 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Checks a database at start and then periodically (rule 7). Invariant: from a check that refuses the server to the
-/// one that finds it in order, nobody gets a connection.
-/// </summary>
+/// <summary>Checks the health of a database at startup and then periodically (rule 7).</summary>
+/// <remarks>
+/// Invariant: after a check rejects the server, no connection is handed out until a later check accepts it.
+/// </remarks>
 internal sealed class HealthMonitor : IAsyncDisposable
 {
-    /// <summary>A server that is refused, or away, may be in order a moment later: a standby that takes over is one.</summary>
+    /// <summary>
+    /// The check interval while the server is rejected or unavailable. Such a server can recover quickly, for example
+    /// when a standby is promoted.
+    /// </summary>
     private static readonly TimeSpan FaultInterval = TimeSpan.FromSeconds(1);
 
     private readonly DatabaseConnections _connections;
@@ -45,7 +48,8 @@ internal sealed class HealthMonitor : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        // The first one at once: opening has looked at the settings already, but not at old snapshots.
+        // Run the first check immediately. Opening the database verified the settings but did not look for old
+        // snapshots.
         using var timer = new PeriodicTimer(_options.CheckInterval, _connections.Time);
         try
         {
@@ -78,7 +82,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
-            // What was last found wrong stays wrong until an answer says otherwise.
+            // Keep the problems of the last check until a successful check clears them.
             if (_health.Available)
             {
                 StorageLog.CheckUnavailable(_log, e.Message);
@@ -140,7 +144,9 @@ internal sealed class HealthMonitor : IAsyncDisposable
         return ClockOffset.AtLeast(asked, told, _connections.Time.GetUtcNow());
     }
 
-    /// <summary>Not again while it goes on: it may come with each write.</summary>
+    /// <summary>
+    /// Logs the latest server warning unless it repeats the previous one, because a warning can occur on every write.
+    /// </summary>
     private void TellWarning()
     {
         PostgresNotice? warning = _connections.TakeWarning();
@@ -155,7 +161,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private void Apply(DatabaseHealth found)
     {
         DatabaseHealth before = _health;
-        // First: whoever sees the health finds writes refused, or accepted, as it says.
+        // Set this first, so that a caller that sees the new health also finds writes rejected or accepted accordingly.
         _connections.Refusals = found.Refusals;
         _health = found;
         bool refusalsDiffer = !found.Refusals.SequenceEqual(before.Refusals);

@@ -3,25 +3,30 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// What is kept of one peer's storage apart from its database (rule 4): in a file beside the silo, or, where peers go from
-/// silo to silo, in a row that all of them reach. Invariant: when a write ends, what the witness holds is durable, and no
-/// less than before.
+/// A durability marker, which records the progress of one peer's storage outside its database (rule 4). It is a file on
+/// the silo's machine or, if peers move between silos, a row that all silos can reach.
 /// </summary>
+/// <remarks>Invariant: when a write completes, the marker is durable and has not moved backward.</remarks>
 internal interface IWitness
 {
-    /// <summary>Null: there is none, and nothing is known.</summary>
-    /// <exception cref="CorruptRowException">It is not as it was written: it may have said what can't be read any more.</exception>
+    /// <summary>Reads the marker, or returns <see langword="null"/> if it does not exist.</summary>
+    /// <exception cref="CorruptRowException">The marker is corrupt, so evidence may have been lost.</exception>
     Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken);
 
-    /// <summary>Before anything is stored of the peer. What is known already stays.</summary>
-    /// <param name="moment">Of the peer's database.</param>
+    /// <summary>Creates the marker before any data of the peer is stored. An existing marker is kept.</summary>
+    /// <param name="moment">The current identity and position of the peer's database.</param>
     Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken);
 
+    /// <summary>Updates the marker.</summary>
     /// <returns>
-    /// What it holds now: the mark that it was given, unless that doesn't cover what another activation has written.
+    /// The mark that is now stored. This is the given mark, unless another activation has written a mark that it does
+    /// not cover.
     /// </returns>
     Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken);
 
-    /// <summary>Of a peer that does not come back, or of what an operator overrules. Idempotent.</summary>
+    /// <summary>
+    /// Deletes the marker of a permanently removed peer, or a marker that an operator overrides. This method is
+    /// idempotent.
+    /// </summary>
     Task DeleteAsync(CancellationToken cancellationToken);
 }

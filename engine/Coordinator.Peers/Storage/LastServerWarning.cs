@@ -3,13 +3,15 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Keeps the last warning of a connection by which a commit counts as unconfirmed (rule 7): PostgreSQL's wait for a
-/// synchronous standby has ended without an answer. Any other, such as that transaction ids run out, says nothing of the
-/// commit, and is left to the check to tell. Notices of less weight are not asked for.
+/// Records the last warning on a connection that makes a commit unconfirmed (rule 7), which means that PostgreSQL
+/// stopped waiting for a synchronous standby. Other warnings, such as those about transaction ID wraparound, are passed
+/// to the health check for logging. Notices of lower severity are not requested.
 /// </summary>
 internal sealed class LastServerWarning
 {
-    /// <summary>The source file of all that PostgreSQL says of that wait, in every language and version.</summary>
+    /// <summary>
+    /// The PostgreSQL source file that raises all warnings about this wait, in every language and version.
+    /// </summary>
     private const string WaitForStandby = "syncrep.c";
 
     private readonly DatabaseConnections _connections;
@@ -24,7 +26,9 @@ internal sealed class LastServerWarning
 
     public void Clear() => Last = null;
 
-    /// <summary>A server that does not say where a warning comes from may mean anything by it.</summary>
+    /// <summary>
+    /// Returns whether the warning concerns the commit. A warning without a source file is assumed to concern it.
+    /// </summary>
     private static bool IsOfCommit(PostgresNotice notice) =>
         string.IsNullOrEmpty(notice.File) || notice.File.EndsWith(WaitForStandby, StringComparison.Ordinal);
 

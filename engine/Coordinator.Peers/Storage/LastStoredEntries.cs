@@ -2,14 +2,15 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>Where each peer's stored log began and ended after its last write, as far as the writes of one connection tell.</summary>
+/// <summary>Tracks the range of each peer's stored log after its last write, as observed on one connection.</summary>
 internal sealed class LastStoredEntries
 {
     private readonly Dictionary<PeerKey, Tail> _tails = [];
 
     /// <summary>
-    /// The last index after <paramref name="write"/> if it does nothing but set the HardState and sightings and append to the stored
-    /// log, for a peer that is as its last write left it; else null.
+    /// Returns the last log index after <paramref name="write"/> if it is a plain append that follows the previous
+    /// write seen here, or <see langword="null"/> otherwise. A plain append only sets the hard state and sightings and
+    /// appends entries.
     /// </summary>
     public long? AfterAppend(PeerWrite write)
     {
@@ -20,14 +21,19 @@ internal sealed class LastStoredEntries
             : null;
     }
 
-    /// <summary>Whether the write before this one was seen here.</summary>
+    /// <summary>Returns whether this instance saw the write that precedes <paramref name="write"/>.</summary>
     public bool Knows(PeerWrite write) => Before(write) is not null;
 
-    /// <summary>Whether its entries are known to follow the stored log, and to replace none.</summary>
+    /// <summary>
+    /// Returns whether the write's entries are known to follow the stored log without replacing any entry.
+    /// </summary>
     public bool Appends(PeerWrite write) =>
         write is { ReplaceLog: false, Entries: [var first, ..] } && first.Index == Before(write)?.LastIndex + 1;
 
-    /// <summary>Up to this index the peer's log has no entry before <paramref name="write"/>; 0: not known.</summary>
+    /// <summary>
+    /// Returns the index through which the log was already compacted before <paramref name="write"/>, or 0 if it is
+    /// unknown.
+    /// </summary>
     public long DroppedBefore(PeerWrite write) => Before(write)?.DroppedThrough ?? 0;
 
     public void Ended(PeerWrite write, WriteOutcome outcome)
@@ -49,7 +55,9 @@ internal sealed class LastStoredEntries
         return write.Entries.Count > 0 ? Math.Min(dropped, write.Entries[0].Index - 1) : dropped;
     }
 
-    /// <summary>Null: the write before it was not seen here.</summary>
+    /// <summary>
+    /// Returns the state after the preceding write, or <see langword="null"/> if this instance did not see that write.
+    /// </summary>
     private Tail? Before(PeerWrite write) =>
         _tails.TryGetValue(write.Key, out Tail tail) && tail.Epoch == write.Epoch && tail.WriteSeq == write.WriteSeq - 1 ? tail : null;
 

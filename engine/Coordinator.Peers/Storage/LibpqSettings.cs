@@ -2,7 +2,7 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>What the settings of libpq are to Npgsql.</summary>
+/// <summary>Maps libpq connection settings to Npgsql settings.</summary>
 internal static class LibpqSettings
 {
     private static readonly Dictionary<string, string> SameInNpgsql = new(StringComparer.Ordinal)
@@ -27,7 +27,10 @@ internal static class LibpqSettings
         ["krbsrvname"] = "Kerberos Service Name",
     };
 
-    /// <summary>Time-outs, which are this program's own, and what changes nothing with one server, the primary.</summary>
+    /// <summary>
+    /// The settings that are ignored. Coordinator sets its own timeouts, and the other settings have no effect with a
+    /// single primary server.
+    /// </summary>
     private static readonly HashSet<string> OfNoEffect = new(StringComparer.Ordinal)
     {
         "connect_timeout", "keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout",
@@ -47,7 +50,7 @@ internal static class LibpqSettings
     public static NpgsqlConnectionStringBuilder Apply(IEnumerable<KeyValuePair<string, string>> given)
     {
         NpgsqlConnectionStringBuilder settings = new();
-        string place = "its first setting";
+        string place = "the first setting";
         foreach ((string name, string value) in given)
         {
             if (NotSupported.Contains(name))
@@ -57,16 +60,16 @@ internal static class LibpqSettings
 
             if (SameInNpgsql.TryGetValue(name, out string? key))
             {
-                // Its values are those of libpq without the hyphen: verify-full.
+                // Npgsql uses the libpq values without the hyphen, as in verifyfull for verify-full.
                 ConnectionStringReader.Set(settings, key, name == "sslmode" ? value.Replace("-", "", StringComparison.Ordinal) : value);
             }
             else if (name == "ssl")
             {
-                settings.SslMode = value == "true" ? SslMode.Require : SslMode.Prefer; // As JDBC says it.
+                settings.SslMode = value == "true" ? SslMode.Require : SslMode.Prefer; // The JDBC spelling.
             }
             else if (!OfNoEffect.Contains(name))
             {
-                throw ConnectionStringReader.Refused($"{place} has a name that is not known.");
+                throw ConnectionStringReader.Refused($"{place} has an unknown name.");
             }
 
             place = $"the setting after {name}";
@@ -76,7 +79,7 @@ internal static class LibpqSettings
         return settings;
     }
 
-    // libpq verifies against a root certificate that is named, whatever sslmode says of it.
+    // If a root certificate is specified, libpq verifies against it even if sslmode does not ask for verification.
     private static void HeedRootCertificate(NpgsqlConnectionStringBuilder settings)
     {
         if (settings.RootCertificate == "system")

@@ -3,11 +3,12 @@ using System.Text;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The form that psql and other programs of libpq take: <c>host=localhost password='two words' sslmode=require</c>.
+/// Parses the keyword/value format of psql and other libpq clients, such as <c>host=localhost password='two words'
+/// sslmode=require</c>.
 /// </summary>
 internal static class LibpqWords
 {
-    /// <summary>Null if the text is not of this form.</summary>
+    /// <summary>Returns the settings, or <see langword="null"/> if the text is not in this format.</summary>
     public static IReadOnlyList<KeyValuePair<string, string>>? Read(string text)
     {
         List<KeyValuePair<string, string>> words = [];
@@ -29,7 +30,8 @@ internal static class LibpqWords
                 return null;
             }
 
-            // In Npgsql's form a ; ends a setting. Here it may only stand in a password.
+            // A semicolon ends a setting in the Npgsql format. Here, an unquoted semicolon is allowed only in a
+            // password.
             if (!isQuoted && value.Contains(';', StringComparison.Ordinal) && name != "password")
             {
                 return null;
@@ -38,7 +40,7 @@ internal static class LibpqWords
             words.Add(new(name, value));
         }
 
-        // One setting alone reads the same in both forms.
+        // A single setting has the same meaning in both formats.
         return words.Count > 1 ? words : null;
     }
 
@@ -52,7 +54,8 @@ internal static class LibpqWords
         return at < text.Length;
     }
 
-    // A backslash takes the next character as it is, in quotes and outside of them. Null: a quote is missing.
+    // A backslash escapes the next character, both inside and outside quotes. Returns null if the closing quote is
+    // missing.
     private static string? ReadValue(string text, bool isQuoted, ref int at)
     {
         StringBuilder value = new();

@@ -5,24 +5,33 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// A row of the table <c>log_batch</c>: entries that were written together. It costs the server little more than a row of one entry.
-/// Invariant: its bytes never change. Compaction and a replaced tail narrow the range of indexes that counts.
+/// A row of the <c>log_batch</c> table, which stores entries that were written together. It costs the server little
+/// more than a row with one entry.
 /// </summary>
+/// <remarks>
+/// Invariant: the bytes never change. Compaction and tail replacement only narrow the range of valid indexes.
+/// </remarks>
 /// <param name="Bytes">
-/// The index of the first entry in them. Then of each entry term, stamp, checksum, length, type and data. Numbers are big-endian,
-/// as the view <c>log_entry</c> reads them.
+/// The index of the first entry, followed by the term, timestamp, checksum, length, type and data of each entry.
+/// Numbers are big-endian, as the <c>log_entry</c> view expects.
 /// </param>
 internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[] Bytes)
 {
-    /// <summary>Stored rows rely on it: compaction looks no further for the row that it cuts into.</summary>
+    /// <summary>
+    /// The maximum number of entries per row. It is part of the stored format, because compaction searches only this
+    /// far for the row that it truncates.
+    /// </summary>
     public const int EntriesMax = 256;
 
-    /// <summary>The row then fits into a page. A longer one is stored in pieces of 2 kB, each a row of its own.</summary>
+    /// <summary>
+    /// The maximum row size that fits in one page. PostgreSQL splits a larger row into 2 kB chunks, each stored as a
+    /// separate row.
+    /// </summary>
     private const int BytesMax = 8_000;
 
     private const int StampAt = 8, ChecksumAt = 16, LengthAt = 20, TypeAt = 24, DataAt = 25;
 
-    /// <summary>As few rows as hold the write's entries. One that is longer than a row should be has one to itself.</summary>
+    /// <summary>Packs the write's entries into as few rows as possible. An oversized entry gets its own row.</summary>
     public static List<LogBatch> Pack(PeerWrite write)
     {
         IReadOnlyList<Entry> entries = write.Entries;
@@ -43,8 +52,10 @@ internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[]
         return batches;
     }
 
-    /// <summary>The entries that count, each with the checksum that is stored with it. They are not verified here.</summary>
-    /// <exception cref="CorruptRowException">The bytes don't hold them.</exception>
+    /// <summary>
+    /// Returns the entries in the valid range with their stored checksums, which are not verified here.
+    /// </summary>
+    /// <exception cref="CorruptRowException">The bytes do not contain all entries of the range.</exception>
     public IEnumerable<(Entry Entry, int Checksum)> Unpack(PeerKey key)
     {
         long index = Bytes.Length >= sizeof(long) ? BinaryPrimitives.ReadInt64BigEndian(Bytes) : long.MaxValue;
@@ -77,5 +88,5 @@ internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[]
         return DataAt + entry.Data.Length;
     }
 
-    private static CorruptRowException Damaged(PeerKey key, long index) => new($"table log_batch, peer {key}, index {index}: not in its row");
+    private static CorruptRowException Damaged(PeerKey key, long index) => new($"table log_batch, peer {key}, index {index}: entry missing from its row");
 }

@@ -4,14 +4,15 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// Reads a peer's entries from each of the two tables, and makes one log of them (rule 9). Invariant: when a method throws, the list that it
-/// fills has verified entries alone, as they were written up to the damage.
-/// </summary>
+/// <summary>Reads a peer's entries from both log tables and merges them into one log (rule 9).</summary>
+/// <remarks>
+/// Invariant: if a method throws, its output list contains only the verified entries that precede the corruption.
+/// </remarks>
 internal static class LogReader
 {
-    /// <param name="after">Entries up to this index are left out.</param>
-    /// <exception cref="CorruptRowException">A row is damaged.</exception>
+    /// <summary>Reads and verifies a peer's entries from one of the log tables.</summary>
+    /// <param name="after">The index through which entries are skipped.</param>
+    /// <exception cref="CorruptRowException">A row is corrupt.</exception>
     public static async Task ReadSingleAsync(NpgsqlConnection connection, PeerKey key, long after, List<Entry> entries)
     {
         await using var command = new NpgsqlCommand(
@@ -47,9 +48,10 @@ internal static class LogReader
         while (await reader.ReadAsync())
         {
             LogBatch batch = new(reader.GetInt64(0), reader.GetInt64(1), reader.GetFieldValue<byte[]>(2));
-            // Beyond its range a batch may have entries that were replaced, with checksums that are right.
+            // Verify the range, because a batch can contain replaced entries outside it that still have valid
+            // checksums.
             if (batch.LastIndex - batch.FirstIndex + 1 != reader.GetInt32(3))
-                throw new CorruptRowException($"table log_batch, peer {key}, index {batch.FirstIndex}: its range does not fit its number of entries");
+                throw new CorruptRowException($"table log_batch, peer {key}, index {batch.FirstIndex}: index range does not match the entry count");
             foreach ((Entry entry, int checksum) in batch.Unpack(key))
             {
                 if (entry.Index > after)
@@ -58,7 +60,10 @@ internal static class LogReader
         }
     }
 
-    /// <exception cref="CorruptRowException">An entry is missing, is there twice, or is one that the peer's row doesn't know.</exception>
+    /// <summary>Merges the entries of both tables in index order.</summary>
+    /// <exception cref="CorruptRowException">
+    /// An entry is missing, is duplicated, or is beyond the last index in the peer's row.
+    /// </exception>
     public static void Merge(PeerRow row, List<Entry> single, List<Entry> batched, List<Entry> entries)
     {
         for (int s = 0, b = 0; s < single.Count || b < batched.Count;)
@@ -66,7 +71,7 @@ internal static class LogReader
             Entry entry = b == batched.Count || (s < single.Count && single[s].Index < batched[b].Index) ? single[s++] : batched[b++];
             if (entries.Count > 0 && entry.Index <= entries[^1].Index)
             {
-                // Nobody can tell which of the two is the log's.
+                // There is no way to determine which of the duplicates is valid, so drop both.
                 entries.RemoveAll(earlier => earlier.Index >= entry.Index);
                 throw Damaged(row.Key, entry.Index, "stored twice");
             }
@@ -81,27 +86,27 @@ internal static class LogReader
 
     private static Entry Verified(string table, PeerKey key, Entry entry, int checksum) => checksum == RowChecksums.Entry(key, entry)
         ? entry
-        : throw new CorruptRowException($"table {table}, peer {key}, index {entry.Index}: checksum");
+        : throw new CorruptRowException($"table {table}, peer {key}, index {entry.Index}: checksum mismatch");
 
-    // The log reaches from the snapshot, or before it, to the row's last index: an entry lost at either end is missed
-    // too.
+    // The log must extend from the snapshot, or earlier, to the last index in the peer's row. This check detects
+    // entries that were lost at either end.
     private static void VerifyEnds(PeerRow row, List<Entry> entries)
     {
         long first = entries.Count > 0 ? entries[0].Index : row.Snapshot.Index + 1;
         long last = entries.Count > 0 ? entries[^1].Index : row.Snapshot.Index;
         if (first > row.Snapshot.Index + 1)
         {
-            throw Damaged(row.Key, row.Snapshot.Index + 1, $"missing, after the snapshot at {row.Snapshot.Index}");
+            throw Damaged(row.Key, row.Snapshot.Index + 1, $"missing after the snapshot at index {row.Snapshot.Index}");
         }
 
         if (last < row.LastIndex)
         {
-            throw Damaged(row.Key, last + 1, $"missing, the last is {row.LastIndex}");
+            throw Damaged(row.Key, last + 1, $"missing (the last index is {row.LastIndex})");
         }
 
         if (last > row.LastIndex)
         {
-            throw Damaged(row.Key, row.LastIndex + 1, $"unexpected, the last is {row.LastIndex}");
+            throw Damaged(row.Key, row.LastIndex + 1, $"unexpected (the last index is {row.LastIndex})");
         }
     }
 

@@ -3,17 +3,21 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Where a database keeps entries: in <c>log</c>, and from schema 7 on in <c>log_batch</c> too. Another silo may add that table at any time,
-/// so whoever needs all of a peer's entries asks after he has taken or locked its row: by then all who have written them are done.
+/// Determines which tables store log entries, which are <c>log</c> and, from schema version 7, <c>log_batch</c>.
+/// Another silo can add that table at any time. Code that needs all entries of a peer must therefore check after
+/// activating or locking the peer's row, when all earlier writers have finished.
 /// </summary>
 internal static class LogTables
 {
-    /// <summary>More than a leader keeps for a follower that catches up, with the pages around it.</summary>
+    /// <summary>
+    /// An upper bound on the size of one peer's log. It exceeds what a leader retains for a follower that is catching
+    /// up, including page overhead.
+    /// </summary>
     private const long BytesOfOnePeerMax = 4L << 30;
 
     public static async Task<bool> HasBatchesAsync(NpgsqlConnection connection)
     {
-        // Asked of the catalogue's table: to_regclass may answer from a cache that is older than a lock which was waited for.
+        // Query the catalog table, because to_regclass can use a cache from before the lock was acquired.
         await using var command = new NpgsqlCommand(
             "SELECT EXISTS (SELECT FROM pg_class WHERE relname = 'log_batch' AND relnamespace = to_regnamespace('coordinator'))", connection);
         return await command.ExecuteScalarAsync() is true;
@@ -21,7 +25,10 @@ internal static class LogTables
 
     public static async Task<string[]> ReadNamesAsync(NpgsqlConnection connection) => await HasBatchesAsync(connection) ? ["log", "log_batch"] : ["log"];
 
-    /// <summary>How long a peer's entries may be, by the size of the tables. To count them would take as long as to read them.</summary>
+    /// <summary>
+    /// Returns an upper bound on the size of a peer's entries, based on the table sizes. Measuring the entries exactly
+    /// would take as long as reading them.
+    /// </summary>
     public static async Task<long> ReadBytesMaxAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand(

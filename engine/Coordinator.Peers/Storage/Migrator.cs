@@ -4,19 +4,23 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Brings a database to this program's schema, forward only, as far as operators have confirmed. Invariant: two starters never
-/// run a step twice.
+/// Migrates a database forward to this version's schema, up to the feature level that operators have confirmed.
 /// </summary>
+/// <remarks>Invariant: each step runs only once, even if several processes start concurrently.</remarks>
 internal static class Migrator
 {
-    // Any constant of the program's own will do; it is the same for all versions for all time.
+    // The value is arbitrary, but it must be the same in all versions.
     private const long AdvisoryLock = 0x436f_6f72_6469_6e61;
 
-    /// <param name="steps">All that there are.</param>
-    /// <param name="level">Of a peer that was loaded from here. No step of a higher one is looked at.</param>
-    /// <returns>The version that was found, and the one that the database has now.</returns>
-    /// <exception cref="SchemaTooNewException">A newer program wrote it.</exception>
-    /// <exception cref="InvalidDataException">The level of another peer can't be read.</exception>
+    /// <summary>Applies all pending steps that are allowed.</summary>
+    /// <param name="steps">All migration steps.</param>
+    /// <param name="level">
+    /// The feature level of a peer that was loaded from this database. Steps that require a higher level are not
+    /// considered.
+    /// </param>
+    /// <returns>The schema version before and after the migration.</returns>
+    /// <exception cref="SchemaTooNewException">A newer version wrote the schema.</exception>
+    /// <exception cref="InvalidDataException">The feature level of another peer cannot be read.</exception>
     public static async Task<(int Found, int Now)> MigrateAsync(
         NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps, int level = FeatureLevels.First)
     {
@@ -33,7 +37,10 @@ internal static class Migrator
     private static async Task<bool> IsConfirmedAsync(NpgsqlConnection connection, SchemaStep step) =>
         step.Level == FeatureLevels.First || await ReadLevelAsync(connection) >= step.Level;
 
-    /// <summary>The lowest feature level among the snapshots in force: each peer takes one when its group's level rises.</summary>
+    /// <summary>
+    /// Returns the lowest feature level among the current snapshots. Each peer takes a snapshot when its group's level
+    /// is raised.
+    /// </summary>
     private static async Task<int> ReadLevelAsync(NpgsqlConnection connection)
     {
         await using var read = new NpgsqlCommand(
@@ -53,7 +60,7 @@ internal static class Migrator
             lowest = Math.Min(lowest ?? level, level);
         }
 
-        // Of a database without a peer nobody has confirmed anything.
+        // No level has been confirmed for a database without peers.
         return lowest ?? FeatureLevels.First;
     }
 
@@ -62,7 +69,8 @@ internal static class Migrator
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
         await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})");
 
-        // Read again behind the lock: another starter may have taken this step meanwhile, and the next may not be confirmed.
+        // Read the version again under the lock. Another process may have applied this step, and the next step may not
+        // be confirmed yet.
         int version = await ReadVersionAsync(connection, steps.Count);
         if (version == from)
         {
@@ -88,12 +96,12 @@ internal static class Migrator
         return version;
     }
 
-    /// <summary>0: the database is not this program's.</summary>
-    /// <param name="known">The highest version that is no newer program's.</param>
-    /// <exception cref="SchemaTooNewException">A newer program wrote it.</exception>
+    /// <summary>Returns the schema version, or 0 if the database has no Coordinator schema.</summary>
+    /// <param name="known">The highest version that this build supports.</param>
+    /// <exception cref="SchemaTooNewException">A newer version wrote the schema.</exception>
     public static async Task<int> ReadVersionAsync(NpgsqlConnection connection, int known)
     {
-        // Asked of the catalogue's tables: to_regclass may answer from a cache that is older than the advisory lock.
+        // Query the catalog tables, because to_regclass can use a cache from before the advisory lock was acquired.
         await using var exists = new NpgsqlCommand(
             "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'coordinator' AND tablename = 'schema_version')",
             connection);

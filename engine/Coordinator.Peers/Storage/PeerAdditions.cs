@@ -5,18 +5,23 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// What a peer was added for. Stored in one transaction with the peer's first rows, in the same database, so that whoever
-/// goes on after a stop, of its own silo or of the leader's, knows it.
+/// Records why a peer was added. It is stored in the same transaction as the peer's first rows, so that the addition
+/// can resume after the peer's silo or the leader's silo restarts.
 /// </summary>
-/// <param name="Nonce">The operator's: asked again with the same one, there is still one peer.</param>
-/// <param name="StaysLearner">False: it is to vote once it has caught up.</param>
-/// <param name="Replaces">Whose place it takes then; none: nobody's.</param>
+/// <param name="Nonce">The operator's idempotency key. A retry with the same nonce does not add a second peer.</param>
+/// <param name="StaysLearner">
+/// Whether the peer remains a learner instead of becoming a voter once it has caught up.
+/// </param>
+/// <param name="Replaces">The peer that it replaces, or <c>PeerId.None</c>.</param>
 internal sealed record PeerAddition(PeerKey Key, Guid StorageId, Guid Nonce, bool StaysLearner, PeerId Replaces = default);
 
-/// <summary>The table of them. Invariant: one for each nonce of a group.</summary>
+/// <summary>Reads and writes the <c>peer_addition</c> table, which has one row per group and nonce.</summary>
 internal static class PeerAdditions
 {
-    /// <summary>An earlier one under the nonce came to nothing, or the operator would have been told of its peer.</summary>
+    /// <summary>
+    /// Stores an addition, overwriting any row with the same nonce. Such a row belongs to a failed attempt, because the
+    /// operator would otherwise have received its peer.
+    /// </summary>
     public static async Task WriteAsync(NpgsqlConnection connection, PeerAddition addition)
     {
         await using var command = new NpgsqlCommand(
@@ -32,7 +37,8 @@ internal static class PeerAdditions
         await command.ExecuteNonQueryAsync();
     }
 
-    /// <param name="group">Null: of all.</param>
+    /// <summary>Reads the stored additions.</summary>
+    /// <param name="group">The group, or <see langword="null"/> for all groups.</param>
     public static async Task<IReadOnlyList<PeerAddition>> ReadAsync(NpgsqlConnection connection, int? group)
     {
         await using var command = new NpgsqlCommand(
@@ -55,7 +61,7 @@ internal static class PeerAdditions
                 reader.GetBoolean(3), new PeerId(reader.GetInt64(5)));
             if (reader.GetInt32(4) != RowChecksums.Addition(addition))
             {
-                throw new CorruptRowException($"table peer_addition, peer {addition.Key}: checksum");
+                throw new CorruptRowException($"table peer_addition, peer {addition.Key}: checksum mismatch");
             }
 
             additions.Add(addition);

@@ -5,10 +5,8 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// One PostgreSQL database that holds peers. Thread-safe.
-/// Invariant: what it says is committed was confirmed by the server without a doubt.
-/// </summary>
+/// <summary>A PostgreSQL database that stores peers. This type is thread-safe.</summary>
+/// <remarks>Invariant: a write is reported as committed only if the server confirmed it unambiguously.</remarks>
 public sealed class PeerDatabase : IAsyncDisposable
 {
     private readonly DatabaseConnections _connections;
@@ -28,17 +26,17 @@ public sealed class PeerDatabase : IAsyncDisposable
         _monitor = new HealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
     }
 
-    /// <summary>
-    /// Raised from the check's own loop, after every check whose finding differs from the one before.
-    /// </summary>
+    /// <summary>Occurs on the health check loop when the result of a check differs from the previous result.</summary>
     public event Action<DatabaseHealth>? HealthChanged;
 
     public DatabaseHealth Health => _monitor.Health;
 
-    /// <summary>Connects, refuses unsafe settings (rule 7), migrates the schema.</summary>
-    /// <exception cref="DatabaseRefusedException">Unsafe settings, a pooler in between, a newer schema, or the server
-    /// says no to the connection itself.</exception>
-    /// <exception cref="Npgsql.NpgsqlException">No server answered within the option's time.</exception>
+    /// <summary>Connects to the database, rejects unsafe settings (rule 7) and migrates the schema.</summary>
+    /// <exception cref="DatabaseRefusedException">
+    /// The settings are unsafe, a connection pooler is in use, the schema is too new, or the server rejected the
+    /// connection.
+    /// </exception>
+    /// <exception cref="Npgsql.NpgsqlException">The server did not respond within the open timeout.</exception>
     public static async Task<PeerDatabase> OpenAsync(
         PeerDatabaseOptions options, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
@@ -57,17 +55,24 @@ public sealed class PeerDatabase : IAsyncDisposable
         }
     }
 
-    /// <summary>Null when no cluster was ever bootstrapped here.</summary>
-    /// <exception cref="CorruptRowException">The cluster's row or a peer's identity is damaged.</exception>
+    /// <summary>
+    /// Reads the stored cluster, or returns <see langword="null"/> if none was bootstrapped in this database.
+    /// </summary>
+    /// <exception cref="CorruptRowException">The cluster row or a peer's identity is corrupt.</exception>
     public Task<StoredCluster?> ReadClusterAsync(CancellationToken cancellationToken) =>
         _connections.UseAsync(ClusterStore.ReadAsync, cancellationToken);
 
     /// <summary>
-    /// Writes cluster and peers in one transaction (rule 1). If it throws anything else than what is named here, it
-    /// may have happened: read the cluster again.
+    /// Writes the cluster and its peers in one transaction (rule 1). After any exception that is not listed here, the
+    /// transaction may have committed, so read the cluster again.
     /// </summary>
-    /// <param name="restored">What the cluster is made of, as <see cref="ReadRestoredAsync"/> tells it later; null: of nothing.</param>
-    /// <exception cref="AlreadyBootstrappedException">A cluster or a peer is there; nothing was changed.</exception>
+    /// <param name="restored">
+    /// The description of the restored snapshots that <see cref="ReadRestoredAsync"/> later returns, or
+    /// <see langword="null"/> for an empty cluster.
+    /// </param>
+    /// <exception cref="AlreadyBootstrappedException">
+    /// The database already contains a cluster or a peer. Nothing was changed.
+    /// </exception>
     public async Task BootstrapAsync(
         Guid clusterId, int groups, IReadOnlyList<NewPeer> peers, CancellationToken cancellationToken, byte[]? restored = null)
     {
@@ -82,7 +87,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         StorageLog.Bootstrapped(_log, clusterId, peers.Count);
     }
 
-    /// <summary>By this machine's clock or the server's, whichever is ahead.</summary>
+    /// <summary>Returns the later of this machine's time and the PostgreSQL server's time.</summary>
     internal Task<DateTimeOffset> ReadLatestTimeAsync(CancellationToken cancellationToken) => _connections.UseAsync(
         async connection =>
         {
@@ -92,32 +97,38 @@ public sealed class PeerDatabase : IAsyncDisposable
         },
         cancellationToken);
 
-    /// <summary>What the cluster of <see cref="BootstrapAsync"/> was made of; null: of nothing, or there is none.</summary>
-    /// <exception cref="CorruptRowException">The row is damaged.</exception>
+    /// <summary>
+    /// Returns the description of the restored snapshots that was passed to <see cref="BootstrapAsync"/>, or
+    /// <see langword="null"/> if there is no restored cluster.
+    /// </summary>
+    /// <exception cref="CorruptRowException">The row is corrupt.</exception>
     internal Task<byte[]?> ReadRestoredAsync(CancellationToken cancellationToken) =>
         _connections.UseAsync(RestoredStore.ReadAsync, cancellationToken);
 
-    /// <summary>The storage id of one peer; null: it has no row here.</summary>
-    /// <exception cref="CorruptRowException">The peer's identity is damaged.</exception>
+    /// <summary>Returns a peer's storage ID, or <see langword="null"/> if the peer has no row.</summary>
+    /// <exception cref="CorruptRowException">The peer's identity is corrupt.</exception>
     internal Task<Guid?> FindPeerAsync(PeerKey key, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => ClusterStore.FindPeerAsync(connection, key), cancellationToken);
 
-    /// <summary>Makes the database a silo's, unless it belongs to somebody already.</summary>
-    /// <returns>Whose it is; null: it holds a cluster, and is no silo's.</returns>
-    /// <exception cref="CorruptRowException">The silo's row is damaged.</exception>
+    /// <summary>Claims the database for a silo unless it already has an owner.</summary>
+    /// <returns>
+    /// The owning silo, or <see langword="null"/> if the database contains a cluster but belongs to no silo.
+    /// </returns>
+    /// <exception cref="CorruptRowException">The silo row is corrupt.</exception>
     internal Task<StoredSilo?> ClaimForSiloAsync(string siloId, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => SiloStore.ClaimAsync(connection, siloId), cancellationToken);
 
-    /// <summary>Null: it is no silo's.</summary>
+    /// <summary>Returns the silo that owns the database, or <see langword="null"/> if there is none.</summary>
     internal Task<StoredSilo?> ReadSiloAsync(CancellationToken cancellationToken) =>
         _connections.UseAsync(SiloStore.ReadAsync, cancellationToken);
 
-    /// <summary>Whether there are peers, and none knows of a term after the first.</summary>
+    /// <summary>Returns whether the database has peers and none of them has seen a term after the first.</summary>
     internal Task<bool> IsUntouchedAsync(Term first, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => ClusterStore.IsUntouchedAsync(connection, first), cancellationToken);
 
     /// <summary>
-    /// As <see cref="BootstrapAsync"/>, for the peers of a silo, one of each group; its bootstrap in the same transaction.
+    /// Like <see cref="BootstrapAsync"/>, writes a silo's peers, one per group, and stores the silo's bootstrap record
+    /// in the same transaction.
     /// </summary>
     internal async Task BootstrapSiloAsync(
         Guid clusterId, IReadOnlyList<NewPeer> peers, StoredSilo silo, CancellationToken cancellationToken)
@@ -134,18 +145,22 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Writes the rows of a peer that is new in its group, and knows nothing yet (rule 1). If it throws anything else
-    /// than what is named here, it may have happened: ask again, with the same <paramref name="storageId"/>.
+    /// Writes the rows of a new, empty peer (rule 1). After any exception that is not listed here, the write may have
+    /// committed, so retry with the same <paramref name="storageId"/>.
     /// </summary>
-    /// <param name="storageId">Random, as listed in the replicated configuration.</param>
-    /// <param name="blankSnapshot">A state that has applied nothing: stored at index 0, term 0.</param>
-    /// <exception cref="PeerExistsException">The peer has a row; nothing was changed.</exception>
+    /// <param name="storageId">The random storage ID, as listed in the replicated membership.</param>
+    /// <param name="blankSnapshot">An empty state, which is stored at index 0 and term 0.</param>
+    /// <exception cref="PeerExistsException">The peer already has a row. Nothing was changed.</exception>
     public Task AddPeerAsync(
         PeerKey key, Guid storageId, ReadOnlyMemory<byte> blankSnapshot, CancellationToken cancellationToken) =>
         AddPeerAsync(key, storageId, blankSnapshot, addition: null, cancellationToken);
 
-    /// <param name="addition">What the peer is for, written together with the rows; null: nobody says.</param>
-    /// <param name="joins">The database is a silo's and takes part in this cluster from here on; null: it does already.</param>
+    /// <summary>Writes the rows of a new peer together with related records.</summary>
+    /// <param name="addition">The record of why the peer is added, or <see langword="null"/> to store none.</param>
+    /// <param name="joins">
+    /// The cluster that this silo's database joins in the same transaction, or <see langword="null"/> if it already
+    /// belongs to the cluster.
+    /// </param>
     internal async Task AddPeerAsync(
         PeerKey key, Guid storageId, ReadOnlyMemory<byte> blankSnapshot, PeerAddition? addition,
         CancellationToken cancellationToken, JoiningCluster? joins = null)
@@ -155,7 +170,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         StorageLog.PeerAdded(_log, key, storageId);
     }
 
-    /// <summary>Says what a peer is for whose rows are there already, without a word of it.</summary>
+    /// <summary>Records why a peer was added, for a peer whose rows exist without such a record.</summary>
     internal Task WriteAdditionAsync(PeerAddition addition, CancellationToken cancellationToken) => _connections.UseAsync(
         async connection =>
         {
@@ -164,20 +179,27 @@ public sealed class PeerDatabase : IAsyncDisposable
         },
         cancellationToken);
 
-    /// <summary>What peers were added for in a group, whatever has come of it; in the order of peer ids.</summary>
+    /// <summary>
+    /// Returns all recorded peer additions of a group, regardless of their outcome, sorted by peer ID.
+    /// </summary>
     internal Task<IReadOnlyList<PeerAddition>> ReadAdditionsAsync(int group, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group), cancellationToken);
 
-    /// <summary>What peers were added for in all groups, whatever has come of it.</summary>
+    /// <summary>Returns all recorded peer additions of all groups, regardless of their outcome.</summary>
     internal Task<IReadOnlyList<PeerAddition>> ReadAdditionsAsync(CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group: null), cancellationToken);
 
     /// <summary>
-    /// Deletes all that is stored of a peer that has left its group; its id never comes back (rule 1). Idempotent: if it
-    /// throws, ask again. What lies on a damaged page can't be deleted; without the peer's row nobody reads it any more.
+    /// Deletes all data of a peer that has left its group. Its ID is never reused (rule 1). This method is idempotent,
+    /// so retry it after an exception. Rows on a corrupt page cannot be deleted, but they are never read once the
+    /// peer's row is gone.
     /// </summary>
-    /// <param name="storageId">Of the peer that has left: another one may have been given its id here.</param>
-    /// <returns>False: the row is another peer's; nothing was changed.</returns>
+    /// <param name="storageId">
+    /// The storage ID of the removed peer. It protects a different peer that has the same peer ID in this database.
+    /// </param>
+    /// <returns>
+    /// <see langword="false"/> if the row belongs to a different peer, in which case nothing was changed.
+    /// </returns>
     public async Task<bool> RemovePeerAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
         try
@@ -200,7 +222,8 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes a peer anew in the place of what is stored. After a fault it may have happened: load the peer again.
+    /// Replaces a peer's stored data with a renewed peer. After a database failure the write may have committed, so
+    /// load the peer again.
     /// </summary>
     /// <inheritdoc cref="RenewedRows.ReplaceAsync"/>
     internal Task<bool> RenewPeerAsync(LoadedPeer before, NewPeer renewed, CancellationToken cancellationToken) => _connections.UseAsync(
@@ -216,30 +239,36 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task<bool> IsUnusedRestoreAsync(PeerKey key, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => RowOrigin.IsUnusedRestoreAsync(connection, key), cancellationToken);
 
-    /// <summary>Takes the peer over from whoever has it (rule 2).</summary>
+    /// <summary>Takes over the peer from any previous activation (rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
         _activations.ActivateAsync(key, owner, cancellationToken);
 
     /// <summary>
-    /// After a write that did not commit for certain: settles it, and goes on unless another took over (rule 4). After
-    /// Unavailable, ask again with the same arguments.
+    /// Settles a write in doubt, and continues with a new epoch unless another activation has taken over (rule 4). If
+    /// the result is <c>Unavailable</c>, retry with the same arguments.
     /// </summary>
-    /// <param name="epoch">The activation's, as last returned.</param>
-    /// <param name="acknowledgedWriteSeq">Of its last write that committed, or as loaded.</param>
+    /// <param name="epoch">The current epoch of this activation.</param>
+    /// <param name="acknowledgedWriteSeq">
+    /// The sequence number of the last committed write, or the loaded one if there was no write.
+    /// </param>
     public Task<ActivationResult> ReactivateAsync(
         PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, CancellationToken cancellationToken) =>
         _activations.ReactivateAsync(key, epoch, acknowledgedWriteSeq, owner, cancellationToken);
 
     /// <summary>
-    /// Never cancelled; faults are outcomes. Gathered with other peers' writes into one statement (rule 3).
+    /// Stores a write, batched with the writes of other peers into one statement (rule 3). The write is never canceled,
+    /// and database failures are returned as outcomes.
     /// </summary>
-    /// <exception cref="InvalidOperationException">The peer has a write in flight.</exception>
-    /// <exception cref="ArgumentException">The write contradicts itself.</exception>
+    /// <exception cref="InvalidOperationException">The peer already has a write in flight.</exception>
+    /// <exception cref="ArgumentException">The write is inconsistent.</exception>
     public Task<WriteOutcome> WriteAsync(PeerWrite write) => _writer.WriteAsync(write);
 
-    /// <summary>Unfenced and idempotent (rule 8). False: not known to be durable, try again.</summary>
-    /// <param name="chunk">Counted from 0.</param>
-    /// <param name="data">At most <see cref="SnapshotPointer.ChunkBytes"/>.</param>
+    /// <summary>
+    /// Writes one snapshot chunk. The write is unfenced and idempotent (rule 8). Returns <see langword="false"/> if the
+    /// chunk may not be durable, in which case the caller should retry.
+    /// </summary>
+    /// <param name="chunk">The zero-based chunk number.</param>
+    /// <param name="data">The chunk's data, at most <see cref="SnapshotPointer.ChunkBytes"/> bytes.</param>
     public async Task<bool> WriteSnapshotChunkAsync(
         PeerKey key, long epoch, long snapshotId, int chunk, ReadOnlyMemory<byte> data,
         CancellationToken cancellationToken)
@@ -260,9 +289,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Removes chunks that nobody can switch to any more, those of removed peers among them; never <paramref name="keep"/>, never those that the row
-    /// points at, never what the current activation is still writing. A fault is logged: the next time removes what
-    /// is left.
+    /// Deletes snapshot chunks that can no longer be used, including those of removed peers. It keeps
+    /// <paramref name="keep"/>, the snapshot that the peer's row references, and any snapshot that the current
+    /// activation is still writing. A database failure is logged, and the next call deletes the remainder.
     /// </summary>
     public async Task DeleteSnapshotsExceptAsync(PeerKey key, SnapshotPointer keep, CancellationToken cancellationToken)
     {
@@ -283,10 +312,13 @@ public sealed class PeerDatabase : IAsyncDisposable
         }
     }
 
-    /// <summary>By a SELECT that began after this call; all who wait share it (rule 6). Null: unavailable.</summary>
+    /// <summary>
+    /// Reads all epochs with a SELECT that starts after this call and is shared by all waiting callers (rule 6).
+    /// Returns <see langword="null"/> if the database is unavailable.
+    /// </summary>
     public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync();
 
-    /// <summary>Finishes the writes that wait; later ones fail.</summary>
+    /// <summary>Completes the queued writes and closes the database. Later writes fail.</summary>
     public async ValueTask DisposeAsync()
     {
         await _monitor.DisposeAsync();

@@ -2,56 +2,74 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>How one PostgreSQL database is reached and used. Validated when it is opened.</summary>
+/// <summary>
+/// Options that control how a PostgreSQL database is accessed. They are validated when the database is opened.
+/// </summary>
 public sealed record PeerDatabaseOptions
 {
-    /// <summary>For whatever a silo needs at its start.</summary>
+    /// <summary>The default timeout for the resources that a silo needs at startup.</summary>
     internal static readonly TimeSpan DefaultOpenTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// In any form that <see cref="ConnectionStringReader"/> reads, directly to one server: a pooler in between is refused
-    /// (rule 7). What the rules fix (time-outs, pool, prepared statements) overrides what stands here.
+    /// The connection string, in any format that <see cref="ConnectionStringReader"/> supports. It must point directly
+    /// to one server, because connection poolers are rejected (rule 7). Its timeout, pooling and prepared statement
+    /// settings are overridden.
     /// </summary>
     public required string ConnectionString { get; init; }
 
     /// <summary>
-    /// An application's own, of the same string: connections log in as its do. If it names several hosts they are one replicated server.
-    /// Null: there is none.
+    /// The application's data source for the same connection string, whose credentials the connections reuse, or
+    /// <see langword="null"/>. If it lists several hosts, they must be replicas of one server.
     /// </summary>
     internal NpgsqlDataSource? DataSource { get; init; }
 
     /// <summary>
-    /// How long <see cref="PeerDatabase.OpenAsync"/> waits for a server that is starting up or not there yet.
+    /// How long <see cref="PeerDatabase.OpenAsync"/> waits for a server that is starting or not yet reachable.
     /// </summary>
     public TimeSpan OpenTimeout { get; init; } = DefaultOpenTimeout;
 
     /// <summary>
-    /// A write or an epoch read that takes longer loses its socket; a write's outcome is then Unknown (rule 7).
+    /// The timeout for a write or an epoch read. When it elapses, the socket is closed and a write's outcome is unknown
+    /// (rule 7).
     /// </summary>
     public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>An activation with its load, a snapshot chunk, or a check that takes longer loses its socket.</summary>
+    /// <summary>
+    /// The timeout for an activation including its load, a snapshot chunk, or a health check. When it elapses, the
+    /// socket is closed.
+    /// </summary>
     public TimeSpan CommandTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     public TimeSpan CheckInterval { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>An older snapshot held open by anybody in this database raises an alarm: dead versions of the peer rows
-    /// pile up behind it and slow every write down.</summary>
+    /// <summary>
+    /// The age at which an open MVCC snapshot in this database raises an alarm. Such a snapshot makes dead versions of
+    /// the peer rows accumulate, which slows down every write.
+    /// </summary>
     public TimeSpan SnapshotAgeAlarm { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>The pause before a connection is tried again, doubled after each failure up to
-    /// <see cref="ReconnectDelayMax"/>, each with jitter.</summary>
+    /// <summary>
+    /// The initial delay before a reconnection attempt. It doubles after each failure up to
+    /// <see cref="ReconnectDelayMax"/>, with jitter.
+    /// </summary>
     public TimeSpan ReconnectDelayMin { get; init; } = TimeSpan.FromMilliseconds(50);
 
     public TimeSpan ReconnectDelayMax { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Entry bytes gathered into one statement; a single peer's larger write goes alone.</summary>
+    /// <summary>
+    /// The maximum number of entry bytes batched into one statement. A larger write of a single peer is sent alone.
+    /// </summary>
     public int StatementBytesMax { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>Log rows gathered into one statement; a single peer's larger write goes alone.</summary>
+    /// <summary>
+    /// The maximum number of log rows batched into one statement. A larger write of a single peer is sent alone.
+    /// </summary>
     public int StatementRowsMax { get; init; } = 4096;
 
-    /// <exception cref="ArgumentOutOfRangeException">An option is not positive, or contradicts another.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// An option is not positive or conflicts with another option.
+    /// </exception>
     public void Validate()
     {
         Positive(OpenTimeout, nameof(OpenTimeout));

@@ -2,13 +2,15 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>A peer was to be added where it has a row already (rule 1). Nothing was changed.</summary>
+/// <summary>
+/// The exception that is thrown when a peer to be added already has a row (rule 1). The database is unchanged.
+/// </summary>
 public sealed class PeerExistsException(PeerKey key, Guid? storageId)
-    : Exception($"Peer {key} is stored already: a peer is added once, under a new id.")
+    : Exception($"Peer {key} already exists in the database. A peer can be added only once, with a new ID.")
 {
     /// <summary>
-    /// Of the stored peer: the one that was to be added if an earlier try, whose answer was lost, did it. Null: removed
-    /// meanwhile.
+    /// The storage ID of the existing peer, or <see langword="null"/> if the peer has been removed since. It equals the
+    /// requested ID if an earlier attempt succeeded but its response was lost.
     /// </summary>
     public Guid? StorageId { get; } = storageId;
 }

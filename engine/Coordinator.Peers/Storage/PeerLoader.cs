@@ -6,9 +6,9 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Reads all that is stored of a peer, in one consistent read after its activation committed (rule 2). Invariant:
-/// what it returns was verified row by row, and nothing is skipped (rule 9).
+/// Loads all stored data of a peer in one consistent read after its activation has committed (rule 2).
 /// </summary>
+/// <remarks>Invariant: every returned row was verified, and no row is skipped (rule 9).</remarks>
 internal static class PeerLoader
 {
     public static async Task<ActivationResult> LoadAsync(NpgsqlConnection connection, PeerKey key, long epoch)
@@ -29,7 +29,7 @@ internal static class PeerLoader
             {
                 return row.Epoch > epoch
                     ? new ActivationResult.Superseded(row.Epoch)
-                    : new ActivationResult.WentBack($"epoch {row.Epoch} is stored, {epoch} was committed");
+                    : new ActivationResult.WentBack($"the database has epoch {row.Epoch}, but epoch {epoch} was committed");
             }
 
             ReadOnlyMemory<byte> snapshot = await SnapshotChunks.ReadAsync(connection, key, row.Snapshot);
@@ -48,7 +48,8 @@ internal static class PeerLoader
         }
     }
 
-    /// <exception cref="CorruptRowException">A row is damaged or missing.</exception>
+    /// <summary>Reads and verifies the peer's entire log.</summary>
+    /// <exception cref="CorruptRowException">A row is corrupt or missing.</exception>
     public static async Task<IReadOnlyList<Entry>> ReadLogAsync(NpgsqlConnection connection, PeerRow row)
     {
         List<Entry> single = [], batched = [], entries = [];

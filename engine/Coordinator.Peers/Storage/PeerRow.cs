@@ -4,7 +4,7 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>A peer's row, its checksums verified.</summary>
+/// <summary>A row of the <c>peer</c> table with verified checksums.</summary>
 internal sealed record PeerRow(
     PeerKey Key,
     Guid StorageId,
@@ -15,8 +15,9 @@ internal sealed record PeerRow(
     SnapshotPointer Snapshot,
     IReadOnlyList<PeerSighting> Sightings)
 {
-    /// <returns>Null: no row.</returns>
-    /// <exception cref="CorruptRowException">A checksum does not fit, or the columns contradict each other.</exception>
+    /// <summary>Reads and verifies a peer's row.</summary>
+    /// <returns><see langword="null"/> if the row does not exist.</returns>
+    /// <exception cref="CorruptRowException">A checksum is wrong, or the columns are inconsistent.</exception>
     public static async Task<PeerRow?> ReadAsync(NpgsqlConnection connection, PeerKey key)
     {
         await using var command = new NpgsqlCommand(
@@ -52,10 +53,10 @@ internal sealed record PeerRow(
     private void Verify(int identity, int state, int log, int snapshot)
     {
         string? wrong =
-            identity != RowChecksums.Identity(Key, StorageId) ? "checksum of storage_id"
-            : state != RowChecksums.State(Key, WriteSeq, HardState) ? "checksum of write_seq, term, vote, commit_index"
-            : log != RowChecksums.Log(Key, LastIndex) ? "checksum of last_index"
-            : snapshot != RowChecksums.Snapshot(Key, Snapshot) ? "checksum of the snapshot's columns"
+            identity != RowChecksums.Identity(Key, StorageId) ? "checksum mismatch in storage_id"
+            : state != RowChecksums.State(Key, WriteSeq, HardState) ? "checksum mismatch in write_seq, term, vote, commit_index"
+            : log != RowChecksums.Log(Key, LastIndex) ? "checksum mismatch in last_index"
+            : snapshot != RowChecksums.Snapshot(Key, Snapshot) ? "checksum mismatch in the snapshot columns"
             : HardState.Commit > LastIndex ? $"commit_index {HardState.Commit} is above last_index {LastIndex}"
             : Snapshot.Index > LastIndex ? $"snapshot_index {Snapshot.Index} is above last_index {LastIndex}"
             : null;

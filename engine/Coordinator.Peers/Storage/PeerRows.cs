@@ -3,23 +3,29 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// All rows of a peer, as it begins and as it leaves. Invariant: only bootstrap and the addition of a peer that is new
-/// in its group insert a peer row, in one transaction with its first snapshot (rule 1).
-/// </summary>
+/// <summary>Inserts and deletes the rows of a peer.</summary>
+/// <remarks>
+/// Invariant: a peer row is inserted only by the bootstrap or when a new peer is added, in one transaction with its
+/// first snapshot (rule 1).
+/// </remarks>
 internal static class PeerRows
 {
-    // An activation's epoch is 1 at the least.
+    // The first activation raises the epoch to 1.
     private const long FirstEpoch = 0;
     private const long FirstSnapshotId = 1;
 
-    /// <summary>A cluster of many groups is not founded a round trip at a time, nor in one message of all of it.</summary>
+    /// <summary>
+    /// The number of peers inserted per round trip. It avoids both one round trip per peer and one huge message when a
+    /// cluster has many groups.
+    /// </summary>
     private const int PeersPerBatch = 64;
 
+    /// <summary>Inserts a new peer.</summary>
     /// <param name="joins">
-    /// With this the database takes part in a cluster, in the same transaction; null: it does already.
+    /// The cluster that the database joins in the same transaction, or <see langword="null"/> if it already belongs to
+    /// the cluster.
     /// </param>
-    /// <exception cref="PeerExistsException">The peer has a row; nothing was changed.</exception>
+    /// <exception cref="PeerExistsException">The peer already has a row. Nothing was changed.</exception>
     public static async Task<bool> AddAsync(
         NpgsqlConnection connection, NewPeer peer, PeerAddition? addition, JoiningCluster? joins = null)
     {
@@ -48,7 +54,9 @@ internal static class PeerRows
         return true;
     }
 
-    /// <summary>How much the log and all snapshots of a peer may be, whether it has a row or not.</summary>
+    /// <summary>
+    /// Returns an upper bound on the size of a peer's log and snapshots, whether or not the peer has a row.
+    /// </summary>
     public static async Task<long> ReadBytesAsync(NpgsqlConnection connection, PeerKey key)
     {
         await using var command = new NpgsqlCommand(
@@ -58,10 +66,14 @@ internal static class PeerRows
     }
 
     /// <summary>
-    /// The peer's row first: its lock puts this after a write under way, and a later one finds no row. What else there is
-    /// goes only where no row is left: it may be of another peer that was given the id here.
+    /// Deletes all rows of a peer. The peer row is deleted first, so that its lock waits for a write in progress and
+    /// any later write finds no row. The log and snapshots are deleted only if no peer row remains, because they may
+    /// belong to a different peer with the same ID.
     /// </summary>
-    /// <returns>Whether the id has no row now; false: its row is that of another storage.</returns>
+    /// <returns>
+    /// <see langword="true"/> if the ID has no row now, or <see langword="false"/> if its row has a different storage
+    /// ID.
+    /// </returns>
     public static async Task<bool> RemoveAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
     {
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
@@ -83,8 +95,8 @@ internal static class PeerRows
         return await PeerRow.ReadAsync(connection, key) is null;
     }
 
-    /// <summary>The peer's row alone, where the others can't be deleted.</summary>
-    /// <returns>As <see cref="RemoveAsync"/>.</returns>
+    /// <summary>Deletes only the peer row. Use this method when the other rows cannot be deleted.</summary>
+    /// <returns>The same as <see cref="RemoveAsync"/>.</returns>
     public static async Task<bool> RemoveRowAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
     {
         await DeleteRowAsync(connection, key, storageId);

@@ -3,20 +3,25 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Checks on a connection that stays open whether its database was made read-only (rule 7). Not thread-safe.
+/// Periodically checks on a long-lived connection whether its database was made read-only (rule 7). This type is not
+/// thread-safe.
 /// </summary>
 /// <remarks>
-/// <c>ALTER DATABASE</c> and <c>ALTER ROLE</c> do not affect open sessions. The <see cref="HealthMonitor"/> cannot check for
-/// them, because its own connection may already lead to the database that replaces theirs.
+/// <c>ALTER DATABASE</c> and <c>ALTER ROLE</c> do not affect open sessions. The <see cref="HealthMonitor"/> cannot
+/// check on their behalf, because its own connection may already lead to the replacement database.
 /// </remarks>
 internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 {
-    /// <summary>By default every 5 s, which is much shorter than the grace period of the replacing database.</summary>
+    /// <summary>
+    /// The number of checks per health check interval. By default, this is one check every 5 s, which is much shorter
+    /// than the grace period of the replacement database.
+    /// </summary>
     private const int RunsPerHealthCheck = 12;
 
     private long _passedAt = connections.Time.GetTimestamp();
 
-    /// <exception cref="DatabaseRefusedException">The database is read-only, and all connections are retired.</exception>
+    /// <summary>Runs the check if it is due.</summary>
+    /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
     public async ValueTask RunIfDueAsync(NpgsqlConnection connection)
     {
         if (connections.Time.GetElapsedTime(_passedAt) < connections.CheckInterval / RunsPerHealthCheck)

@@ -3,17 +3,22 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// A peer's rows, made anew in the place of those that went back in time. Invariant: it is one transaction, and only over what the activation that
-/// asks has loaded. The epoch is above all that there can have been, so that whatever an activation of before still writes, or asks, finds itself overtaken.
-/// </summary>
+/// <summary>Replaces the rows of a peer whose database was rolled back.</summary>
+/// <remarks>
+/// Invariants: the replacement is one transaction, and succeeds only if the rows are still as the calling activation
+/// loaded them. The new epoch exceeds every possible earlier epoch, which fences off all reads and writes of earlier
+/// activations.
+/// </remarks>
 internal static class RenewedRows
 {
     private const long FirstSnapshotId = 1;
 
-    /// <param name="before">As the present activation has loaded it.</param>
-    /// <param name="renewed">It begins above all before: its index is the epoch, too.</param>
-    /// <returns>False: another activation has taken over, and nothing was changed.</returns>
+    /// <summary>Replaces the peer's rows.</summary>
+    /// <param name="before">The peer as the current activation loaded it.</param>
+    /// <param name="renewed">The new peer. Its index exceeds all earlier indexes and is also used as the epoch.</param>
+    /// <returns>
+    /// <see langword="false"/> if another activation has taken over, in which case nothing was changed.
+    /// </returns>
     public static async Task<bool> ReplaceAsync(NpgsqlConnection connection, LoadedPeer before, NewPeer renewed)
     {
         PeerKey key = renewed.Key;

@@ -3,12 +3,12 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The row that says what snapshot files a cluster was made of whose peers are all in this database. Invariant: it is written
-/// in the transaction that makes the cluster, or never.
+/// Reads and writes the row that records the snapshot files from which a single-database cluster was restored.
 /// </summary>
+/// <remarks>Invariant: the row is written only in the transaction that creates the cluster.</remarks>
 internal static class RestoredStore
 {
-    /// <summary>Null: there is no such cluster, or it was made of nothing.</summary>
+    /// <summary>Returns the record, or <see langword="null"/> if the database contains no restored cluster.</summary>
     public static async Task<byte[]?> ReadAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand("SELECT what, checksum FROM coordinator.restored", connection);
@@ -19,10 +19,10 @@ internal static class RestoredStore
         }
 
         byte[] what = reader.GetFieldValue<byte[]>(0);
-        return reader.GetInt32(1) == Checksum(what) ? what : throw new CorruptRowException("table restored: checksum");
+        return reader.GetInt32(1) == Checksum(what) ? what : throw new CorruptRowException("table restored: checksum mismatch");
     }
 
-    /// <summary>Part of the bootstrap's transaction.</summary>
+    /// <summary>Inserts the record as part of the bootstrap transaction.</summary>
     public static async Task InsertAsync(NpgsqlConnection connection, byte[] what)
     {
         await using var command = new NpgsqlCommand("INSERT INTO coordinator.restored (what, checksum) VALUES ($1, $2)", connection);

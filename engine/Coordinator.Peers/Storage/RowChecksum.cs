@@ -4,15 +4,19 @@ using System.Numerics;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// CRC-32C over the fields of a row, its key included (rule 9). Invariant: fields of fixed length, or led by their
-/// length, in one fixed order, so that two different rows of a table never give the same bytes. Stored as a signed
-/// integer.
+/// Computes a CRC-32C over the fields of a row, including its key (rule 9). The value is stored as a signed integer.
 /// </summary>
+/// <remarks>
+/// Invariant: fields have a fixed order and are either fixed-length or length-prefixed, so two different rows of a
+/// table never produce the same input bytes.
+/// </remarks>
 internal struct RowChecksum
 {
     private uint _crc;
 
-    /// <param name="kind">What the checksum covers: equal fields of two kinds give different sums.</param>
+    /// <param name="kind">
+    /// The kind of data covered, so that equal fields of different kinds produce different checksums.
+    /// </param>
     public RowChecksum(RowKind kind) => _crc = BitOperations.Crc32C(uint.MaxValue, (byte)kind);
 
     public readonly int Value => unchecked((int)~_crc);
@@ -56,7 +60,9 @@ internal struct RowChecksum
     }
 }
 
-/// <summary>What a checksum covers. Stored: a number is never given another meaning.</summary>
+/// <summary>
+/// The kind of data that a checksum covers. The values are part of the stored format and must never be reassigned.
+/// </summary>
 internal enum RowKind : byte
 {
     Cluster = 1,

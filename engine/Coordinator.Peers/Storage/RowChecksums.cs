@@ -4,8 +4,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Which fields each checksum covers. A peer's row has four, one for each group of columns that a write sets
-/// together, so that a writer never needs to know the columns that it leaves alone.
+/// Defines the fields that each checksum covers. A peer's row has four checksums, one for each set of columns that are
+/// written together, so that a writer does not need the values of columns that it leaves unchanged.
 /// </summary>
 internal static class RowChecksums
 {
@@ -35,7 +35,10 @@ internal static class RowChecksums
     public static int Sightings(PeerKey key, ReadOnlySpan<byte> sightings) =>
         Of(RowKind.Sightings, key).Add(sightings).Value;
 
-    /// <summary>Rows from before there was a peer to replace are as they were.</summary>
+    /// <summary>
+    /// Computes the checksum of an addition. <c>Replaces</c> is included only if it is set, so that rows from before
+    /// that column existed stay valid.
+    /// </summary>
     public static int Addition(PeerAddition addition)
     {
         RowChecksum checksum = Of(RowKind.PeerAddition, addition.Key)

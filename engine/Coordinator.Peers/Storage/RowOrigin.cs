@@ -4,19 +4,22 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Distinguishes the rows that this program wrote from a logical copy of them. The origin consists of the database's OID
+/// Distinguishes the rows that Coordinator wrote from a logical copy of them. The origin consists of the database's OID
 /// and the <c>xmin</c> of the <c>cluster</c> row, which no version ever updates.
 /// </summary>
 /// <remarks>
 /// A restore and logical replication insert the row again, which changes its <c>xmin</c>. A database created from a
-/// template has another OID. Restarts, physical replication, freezing, <c>VACUUM FULL</c> and <c>CLUSTER</c> preserve
-/// both values. Origins are only compared for equality, so transaction id wraparound does not affect them.
+/// template has a different OID. Restarts, physical replication, freezing, <c>VACUUM FULL</c> and <c>CLUSTER</c>
+/// preserve both values. Origins are only compared for equality, so transaction ID wraparound does not affect them.
 /// </remarks>
 internal static class RowOrigin
 {
-    /// <summary>The most transactions that a server is assumed to start while a restore loads a few small tables.</summary>
+    /// <summary>
+    /// The maximum number of transactions that a server is assumed to start while a restore loads a few small tables.
+    /// </summary>
     private const long MaxRestoreTransactions = 100_000;
 
+    /// <summary>Reads the database's origin.</summary>
     /// <returns>The value of <see cref="DatabaseMoment.Origin"/>, or 0 if the database has no cluster yet.</returns>
     public static async Task<long> ReadAsync(NpgsqlConnection connection)
     {
@@ -26,12 +29,13 @@ internal static class RowOrigin
         return await command.ExecuteScalarAsync() as long? ?? 0;
     }
 
-    /// <summary>Whether two origins name the same transaction, even if the databases differ.</summary>
+    /// <summary>Returns whether two origins have the same transaction ID, even if their databases differ.</summary>
     public static bool HaveSameTransaction(long first, long second) => unchecked((uint)first == (uint)second);
 
     /// <summary>
-    /// Whether <c>pg_upgrade</c> has moved the rows. Only that tool makes rows older than their table: it creates the
-    /// catalog again and keeps the data files. The result can be false for rows that are over 2 billion transactions old.
+    /// Returns whether <c>pg_upgrade</c> has moved the rows. Only that tool makes rows older than their table, because
+    /// it recreates the catalog and keeps the data files. The result can be <see langword="false"/> for rows that are
+    /// more than 2 billion transactions old.
     /// </summary>
     public static async Task<bool> WasUpgradedAsync(NpgsqlConnection connection)
     {
@@ -43,12 +47,13 @@ internal static class RowOrigin
     }
 
     /// <summary>
-    /// Whether the peer was restored from a dump and has not been activated since. This check covers dumps of earlier
-    /// versions, which contain no recorded origin.
+    /// Returns whether the peer was restored from a dump and has not been activated since. This check covers dumps of
+    /// earlier versions, which contain no recorded origin.
     /// </summary>
     /// <remarks>
     /// Every version applies each schema step in a separate transaction, whereas a restore loads a whole table in one.
-    /// A restore loads <c>peer</c> shortly before <c>schema_version</c>, and an activation updates the peer's row later.
+    /// A restore loads <c>peer</c> shortly before <c>schema_version</c>, and an activation updates the peer's row
+    /// later.
     /// </remarks>
     public static async Task<bool> IsUnusedRestoreAsync(NpgsqlConnection connection, PeerKey key)
     {

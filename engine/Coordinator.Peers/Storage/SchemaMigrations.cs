@@ -2,21 +2,19 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// The stored tables, as the steps that made them. Invariant: a step that was released never changes; what is new is
-/// another step.
-/// </summary>
+/// <summary>The migration steps that define the database schema.</summary>
+/// <remarks>Invariant: a released step never changes. Every schema change is a new step.</remarks>
 internal static class SchemaMigrations
 {
-    /// <summary>Entry <c>i</c> leads from version <c>i</c> to <c>i + 1</c>.</summary>
+    /// <summary>The steps in order. Step <c>i</c> migrates from version <c>i</c> to version <c>i + 1</c>.</summary>
     public static readonly IReadOnlyList<SchemaStep> Steps =
         [new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6), new(Version7, FeatureLevels.LogBatches)];
 
     public static int Version => Steps.Count;
 
-    // A peer's row is written by every batch: the free space on its page lets each new version stay there without
-    // touching an index (HOT). Payloads are kept uncompressed and out of line: they are often compressed or encrypted
-    // already, and a large one must not make its row slow to step over.
+    // Every batch updates the peer's row, so the low fill factor leaves room on the page for HOT updates, which do not
+    // touch an index. Payloads are stored uncompressed and out of line, because they are often already compressed or
+    // encrypted, and a large payload must not slow down scans.
     private const string Version1 =
         """
         CREATE TABLE coordinator.cluster (
@@ -120,7 +118,8 @@ internal static class SchemaMigrations
         COMMENT ON COLUMN coordinator.peer_addition.replaces IS 'The peer whose place it takes once it has caught up; 0: nobody''s.';
         """;
 
-    // One column with its own checksum inside: it is written with each batch, and by nobody who knows less.
+    // The sightings use one column with an embedded checksum. Each batch writes the column as a whole, and a writer
+    // never has older information than the stored value.
     private const string Version5 =
         """
         ALTER TABLE coordinator.peer ADD COLUMN sightings bytea NOT NULL DEFAULT '';
@@ -139,7 +138,7 @@ internal static class SchemaMigrations
         COMMENT ON TABLE coordinator.restored IS 'What a cluster with all its peers in this database was made of; none: of nothing.';
         """;
 
-    // Beside the table of single entries, which it neither locks nor changes: other silos go on writing meanwhile.
+    // This step neither locks nor changes the existing log table, so other silos can keep writing during the migration.
     private const string Version7 =
         """
         CREATE TABLE coordinator.log_batch (
@@ -177,9 +176,10 @@ internal static class SchemaMigrations
         """;
 }
 
+/// <summary>One schema migration step.</summary>
 /// <param name="Level">
-/// The feature level that all groups in a database must have before it takes the step: until an operator has confirmed that
-/// level, the program before has to be able to open the database again (rule 25). That holds for a new database too: its
-/// peers may be of a cluster that can still go back.
+/// The feature level that all groups in the database must have before the step runs. Until an operator confirms that
+/// level, the previous version must still be able to open the database (rule 25). This also applies to a new database,
+/// whose peers may belong to a cluster that can still be rolled back.
 /// </param>
 internal sealed record SchemaStep(string Sql, int Level = FeatureLevels.First);

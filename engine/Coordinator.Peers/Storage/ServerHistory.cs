@@ -3,16 +3,18 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>Where a server's write-ahead log stands.</summary>
+/// <summary>Reads the identity and write-ahead log position of a PostgreSQL server.</summary>
 internal static class ServerHistory
 {
     /// <summary>
-    /// The position is flushed: what is only inserted may be gone after a crash that loses nothing. Some managed servers don't tell all of it, as Aurora;
-    /// then what is not told is 0. Outside of a transaction, which a refusal would end.
+    /// Reads the system identifier, timeline and flushed WAL position. The flushed position is used because the insert
+    /// position can move backward after a crash that loses no committed data. Values that a managed service such as
+    /// Aurora does not expose are 0. Call this method outside a transaction, because a rejected query would abort it.
     /// </summary>
     public static async Task<DatabaseMoment> ReadMomentAsync(NpgsqlConnection connection)
     {
-        // The timeline is in the name of the file that is written to; the control file has it as of the last checkpoint.
+        // Take the timeline from the name of the current WAL file. The control file has only the timeline of the last
+        // checkpoint.
         return await TryReadAsync(
                 connection,
                 """

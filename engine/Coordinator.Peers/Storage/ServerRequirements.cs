@@ -2,7 +2,7 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>What a session sees of the settings that durability hangs on (rule 7).</summary>
+/// <summary>The settings of a PostgreSQL session that durability depends on (rule 7).</summary>
 internal sealed record ServerRequirements(
     string SynchronousCommit,
     string Fsync,
@@ -48,47 +48,48 @@ internal sealed record ServerRequirements(
         };
     }
 
-    /// <summary>Why this server must not be written to; empty when it may.</summary>
+    /// <summary>
+    /// Returns the reasons why this server must not be written to. The list is empty if the server meets all
+    /// requirements.
+    /// </summary>
     public IReadOnlyList<string> Refusals()
     {
         var refusals = new List<string>();
         if (ServerVersion < ServerVersionMin)
         {
-            refusals.Add($"the server's version is {ServerVersion / 10000}: use PostgreSQL 14 or newer");
+            refusals.Add($"PostgreSQL {ServerVersion / 10000} is not supported (use PostgreSQL 14 or newer)");
         }
 
         if (Fsync != "on")
         {
-            refusals.Add($"fsync is {Fsync}: a crash of the machine would corrupt what is stored; set fsync = on");
+            refusals.Add($"fsync is {Fsync}, so a machine crash would corrupt stored data (set fsync = on)");
         }
 
         if (FullPageWrites != "on")
         {
-            refusals.Add($"full_page_writes is {FullPageWrites}: a torn page would lose rows; set it to on");
+            refusals.Add($"full_page_writes is {FullPageWrites}, so a torn page would lose rows (set full_page_writes = on)");
         }
 
         if (InRecovery)
         {
-            refusals.Add("the server is in recovery (a standby): connect to the primary");
+            refusals.Add("the server is a standby in recovery (connect to the primary)");
         }
         else if (IsReadOnly)
         {
-            refusals.Add("the database is read-only (default_transaction_read_only is on): connect to the database that accepts writes");
+            refusals.Add("the database is read-only because default_transaction_read_only is on (connect to the database that accepts writes)");
         }
 
-        // Asked for at start-up by this very session: other values mean that something in between dropped them.
+        // This session requested both settings at startup, so different values mean that a proxy dropped them.
         if (SynchronousCommit != "on" || StatementTimeout != "0")
         {
             refusals.Add(
-                $"the session has synchronous_commit = {SynchronousCommit} and statement_timeout = {StatementTimeout} "
-                + "against its own settings: a pooler in between is not supported, connect to the server directly");
+                $"the session has synchronous_commit = {SynchronousCommit} and statement_timeout = {StatementTimeout} instead of the requested values, which indicates an unsupported connection pooler (connect to the server directly)");
         }
 
         if (BackendId != ConnectedBackendId)
         {
             refusals.Add(
-                $"backend {BackendId} answers on a connection to backend {ConnectedBackendId}: "
-                + "a pooler in between is not supported, connect to the server directly");
+                $"backend {BackendId} responded on a connection to backend {ConnectedBackendId}, which indicates an unsupported connection pooler (connect to the server directly)");
         }
 
         return refusals;

@@ -7,12 +7,16 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Writes of all peers of a database, gathered: what waits while one statement is on its way goes into the next.
-/// Invariant: at most one write in flight for each peer, and every write gets exactly one outcome.
+/// Batches the writes of all peers in a database. Writes that arrive while a statement is in flight go into the next
+/// statement.
 /// </summary>
+/// <remarks>Invariants: each peer has at most one write in flight. Every write gets exactly one outcome.</remarks>
 internal sealed class SharedWriter : IAsyncDisposable
 {
-    /// <summary>Of the log that a leader's snapshot replaces: as a leader the peer may have kept as much for others.</summary>
+    /// <summary>
+    /// The assumed maximum size of a log that a leader's snapshot replaces. A former leader may have retained this much
+    /// for its followers.
+    /// </summary>
     private const long ReplacedBytesMax = 1L << 30;
 
     private readonly DatabaseConnections _connections;
@@ -42,7 +46,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         WriteRules.Validate(write);
         if (!_inFlight.TryAdd(write.Key, true))
         {
-            throw new InvalidOperationException($"Peer {write.Key} has a write in flight already (rule 3).");
+            throw new InvalidOperationException($"Peer {write.Key} already has a write in flight (rule 3).");
         }
 
         var pending = new PendingWrite(write);
@@ -65,8 +69,8 @@ internal sealed class SharedWriter : IAsyncDisposable
     {
         while (await _waiting.Reader.WaitToReadAsync())
         {
-            // Peers that the same event woke and that are ready to run join this statement; it costs a lone one
-            // nothing.
+            // Yield so that other peers that the same event woke can join this statement. The cost for a single write
+            // is negligible.
             await Task.Yield();
             List<PendingWrite> gathered = Gather();
             WriteOutcome[] outcomes = await WriteAsync([.. gathered.Select(p => p.Write)]);
@@ -105,7 +109,7 @@ internal sealed class SharedWriter : IAsyncDisposable
             StorageLog.WriteDidNotMatch(_log, pending.Write.Key, pending.Write.Epoch, pending.Write.WriteSeq, outcome);
         }
 
-        // Free for the next write before its maker hears of this one.
+        // Allow the peer's next write before reporting the outcome of this one.
         _inFlight.TryRemove(pending.Write.Key, out _);
         pending.Complete(outcome);
     }
@@ -114,7 +118,7 @@ internal sealed class SharedWriter : IAsyncDisposable
     {
         try
         {
-            // A server that the last check refused gets nothing more, not even over the connection that is open.
+            // Send nothing to a server that the last health check rejected, not even on the open connection.
             if (_connections.Refusals is { Count: > 0 } refusals)
             {
                 throw DatabaseConnections.Refused(refusals);
@@ -124,7 +128,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         }
         catch (Exception e)
         {
-            // Nothing was sent, whatever it was.
+            // Nothing was sent, so the writes definitely failed.
             StorageLog.WritesNotSent(_log, writes.Count, e);
             return All(writes, WriteOutcome.Failed);
         }
@@ -135,7 +139,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         }
         catch (Exception e)
         {
-            // Once sent, everything but the server's word that it rolled back leaves the outcome open.
+            // After the statement was sent, the outcome is unknown unless the server reported a rollback.
             await DropStatementAsync();
             WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
             StorageLog.WritesLost(_log, writes.Count, outcome, e);
@@ -178,12 +182,15 @@ internal sealed class SharedWriter : IAsyncDisposable
         }
     }
 
-    /// <summary>A follower that catches up stores much at once, and tries again what was cut off.</summary>
+    /// <summary>
+    /// Returns a timeout that grows with the size of the writes. A follower that is catching up writes a lot at once,
+    /// and would otherwise retry the same timed-out write forever.
+    /// </summary>
     private TimeSpan TimeoutOf(IReadOnlyList<PeerWrite> writes) => _options.WriteTimeout + DatabaseConnections.TimeFor(
         writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? ReplacedBytesMax : 0)));
 
-    // An error ends the statement, and with it the implicit transaction; FATAL and PANIC end the session, at any
-    // moment of the commit (57P01, 57P02), and 40003 says itself that it does not know.
+    // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the
+    // middle of the commit (57P01, 57P02), and 40003 explicitly means that the outcome is unknown.
     private static bool IsRolledBack(Exception e) =>
         e is PostgresException
         {

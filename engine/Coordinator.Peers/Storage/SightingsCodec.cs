@@ -5,9 +5,10 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// A peer's sightings as bytes of its row: for each peer its id, storage id, epoch and write_seq, and the checksum of all of
-/// it at the end. Invariant: what is read was written for this peer, whole.
+/// Encodes a peer's sightings for its row. Each sighting consists of a peer ID, storage ID, epoch and <c>write_seq</c>,
+/// and one checksum follows the last sighting.
 /// </summary>
+/// <remarks>Invariant: decoded data is complete and was written for this peer.</remarks>
 internal static class SightingsCodec
 {
     private const int IdBytes = 16;
@@ -30,10 +31,11 @@ internal static class SightingsCodec
         return bytes;
     }
 
-    /// <exception cref="CorruptRowException">They are not as they were written.</exception>
+    /// <summary>Decodes and verifies the sightings.</summary>
+    /// <exception cref="CorruptRowException">The data is corrupt.</exception>
     public static IReadOnlyList<PeerSighting> Decode(PeerKey key, ReadOnlySpan<byte> bytes)
     {
-        // Of a row that was never written to.
+        // The column is empty if it was never written.
         if (bytes.IsEmpty)
         {
             return [];
@@ -43,7 +45,7 @@ internal static class SightingsCodec
         if (length < 0 || length % SightingBytes != 0
             || BinaryPrimitives.ReadInt32BigEndian(bytes[length..]) != RowChecksums.Sightings(key, bytes[..length]))
         {
-            throw new CorruptRowException($"table peer, peer {key}: checksum of sightings");
+            throw new CorruptRowException($"table peer, peer {key}: checksum mismatch in sightings");
         }
 
         var sightings = new PeerSighting[length / SightingBytes];

@@ -4,13 +4,14 @@ using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>
-/// The row that says which silo of a cluster a database is for. Invariant: it is inserted once, with a random storage id,
-/// and only into a database that holds no cluster; its bootstrap is written once, with the rows of the silo's peer.
-/// </summary>
+/// <summary>Reads and writes the row that records which silo of a cluster owns the database.</summary>
+/// <remarks>
+/// Invariants: the row is inserted once, with a random storage ID, and only into a database without a cluster. Its
+/// bootstrap record is written once, together with the rows of the silo's peers.
+/// </remarks>
 internal static class SiloStore
 {
-    /// <summary>Null: the database is no silo's.</summary>
+    /// <summary>Returns the silo that owns the database, or <see langword="null"/> if there is none.</summary>
     public static async Task<StoredSilo?> ReadAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand(
@@ -23,11 +24,13 @@ internal static class SiloStore
 
         var silo = new StoredSilo(
             reader.GetString(0), reader.GetGuid(1), reader.IsDBNull(2) ? null : reader.GetFieldValue<byte[]>(2));
-        return reader.GetInt32(3) == Checksum(silo) ? silo : throw new CorruptRowException("table silo: checksum");
+        return reader.GetInt32(3) == Checksum(silo) ? silo : throw new CorruptRowException("table silo: checksum mismatch");
     }
 
-    /// <summary>Makes the database this silo's, unless it belongs to somebody already.</summary>
-    /// <returns>Whose it is; null: it holds a cluster, and is no silo's.</returns>
+    /// <summary>Claims the database for the silo unless it already has an owner.</summary>
+    /// <returns>
+    /// The owning silo, or <see langword="null"/> if the database contains a cluster but belongs to no silo.
+    /// </returns>
     public static async Task<StoredSilo?> ClaimAsync(NpgsqlConnection connection, string siloId)
     {
         var silo = new StoredSilo(siloId, new Guid(RandomNumberGenerator.GetBytes(16)), Bootstrap: null);
@@ -43,11 +46,14 @@ internal static class SiloStore
             await command.ExecuteNonQueryAsync();
         }
 
-        // Another process may have been first.
+        // Another process may have claimed the database first.
         return await ReadAsync(connection);
     }
 
-    /// <exception cref="InvalidOperationException">The row is another, or has its bootstrap.</exception>
+    /// <summary>Stores the silo's bootstrap record.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The row belongs to another silo or already has a bootstrap record.
+    /// </exception>
     public static async Task WriteBootstrapAsync(NpgsqlConnection connection, StoredSilo silo)
     {
         await using var command = new NpgsqlCommand(
@@ -59,7 +65,7 @@ internal static class SiloStore
         command.Add(silo.SiloId).Add(silo.StorageId).Add(silo.Bootstrap!).Add(Checksum(silo));
         if (await command.ExecuteNonQueryAsync() != 1)
         {
-            throw new InvalidOperationException($"The database is not that of silo {silo.SiloId} any longer.");
+            throw new InvalidOperationException($"The database no longer belongs to server {silo.SiloId}.");
         }
     }
 

@@ -4,8 +4,9 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// A snapshot's bytes, in rows of at most <see cref="SnapshotPointer.ChunkBytes"/>. Unfenced: they are garbage until a
-/// fenced write points at them (rule 8), and an activation only writes under its own epoch.
+/// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes. The writes need no fence,
+/// because chunks are unused until a fenced write references them (rule 8), and each activation writes only under its
+/// own epoch.
 /// </summary>
 internal static class SnapshotChunks
 {
@@ -17,7 +18,10 @@ internal static class SnapshotChunks
         DO UPDATE SET data = excluded.data, checksum = excluded.checksum
         """;
 
-    /// <summary>Of any length, and on a slow disk, they go within the time of one command.</summary>
+    /// <summary>
+    /// The number of chunks deleted per command. Even full-size chunks on a slow disk are deleted within the command
+    /// timeout.
+    /// </summary>
     private const int DeletedAtOnce = 16;
 
     public static ReadOnlyMemory<byte> Slice(ReadOnlyMemory<byte> data, int chunk)
@@ -41,10 +45,11 @@ internal static class SnapshotChunks
         parameters.With(key.Group).With(key.Peer.Value).With(epoch).With(snapshotId).With(chunk).With(data)
             .With(RowChecksums.Chunk(key, epoch, snapshotId, chunk, data.Span));
 
-    // Chunks of an earlier epoch than the row's can no longer be switched to: a fenced write points at its own epoch's
-    // only. Those of the row's epoch are garbage once the pointer has passed them; after it, they are being written. A
-    // pointer that moves while this runs only moves to chunks that neither clause covers.
-    /// <returns>Whether there may be more.</returns>
+    // Chunks of an epoch below the row's epoch can never become current, because a fenced write references only chunks
+    // of its own epoch. Chunks of the row's epoch are obsolete if they precede the pointer, and are still being written
+    // if they follow it. A pointer that moves concurrently can move only to chunks that neither clause matches.
+    /// <summary>Deletes one batch of a peer's obsolete chunks.</summary>
+    /// <returns><see langword="true"/> if more chunks may remain.</returns>
     public static Task<bool> DeleteGarbageAsync(NpgsqlConnection connection, PeerKey key, SnapshotPointer keep)
     {
         var command = new NpgsqlCommand(
@@ -62,10 +67,10 @@ internal static class SnapshotChunks
     }
 
     /// <summary>
-    /// Those of peers that have no row: an activation may still write them when the peer is removed, and a row comes only together
-    /// with its first chunks.
+    /// Deletes one batch of chunks whose peer has no row. An activation can still write chunks while its peer is being
+    /// removed. Deleting them is safe, because a new row is always inserted together with its first chunks.
     /// </summary>
-    /// <returns>Whether there may be more.</returns>
+    /// <returns><see langword="true"/> if more chunks may remain.</returns>
     public static Task<bool> DeleteOwnerlessAsync(NpgsqlConnection connection)
     {
         var command = new NpgsqlCommand(
@@ -75,7 +80,8 @@ internal static class SnapshotChunks
         return DeleteAsync(command);
     }
 
-    /// <param name="which">Of the chunks <c>c</c>.</param>
+    /// <summary>Builds the statement that deletes one batch of chunks.</summary>
+    /// <param name="which">The SQL clauses that select the chunks, which have the alias <c>c</c>.</param>
     private static string DeleteSql(string which) =>
         $"""
         WITH garbage AS MATERIALIZED (
@@ -102,7 +108,7 @@ internal static class SnapshotChunks
             connection);
         command.Add(key.Group).Add(key.Peer.Value).Add(pointer.Epoch).Add(pointer.Id);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
-        // The row that says so is checked: no other length is possible.
+        // The length comes from a verified row, so it is safe to allocate.
         byte[] data = new byte[pointer.Bytes];
         long read = 0;
         int next = 0;
@@ -123,7 +129,7 @@ internal static class SnapshotChunks
         return next == pointer.Chunks && read == pointer.Bytes
             ? data
             : throw Damaged(
-                key, pointer, next, $"{next} chunks, {read} bytes; due: {pointer.Chunks}, {pointer.Bytes}");
+                key, pointer, next, $"found {next} chunks with {read} bytes, expected {pointer.Chunks} chunks with {pointer.Bytes} bytes");
     }
 
     private static CorruptRowException Damaged(PeerKey key, SnapshotPointer pointer, int chunk, string what) =>

@@ -3,18 +3,22 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// How old the snapshots are that standbys have the server keep rows for, be they connected or not. PostgreSQL names only the
-/// transaction id that they go back to, so its age is the time since a check that found a later one in use already.
+/// Estimates the age of the oldest MVCC snapshot for which a connected or disconnected standby makes the server retain
+/// rows. PostgreSQL reports only the snapshot's transaction ID, so the age is measured from a check that already saw a
+/// later ID in use.
 /// </summary>
 internal sealed class StandbySnapshots(TimeProvider time)
 {
     private DateTimeOffset _seenAt;
     private long _seen;
 
-    /// <summary>At the least, and a check's interval less than it may be; null: no standby holds any.</summary>
+    /// <summary>
+    /// Returns a lower bound on the age, which is accurate to one check interval, or <see langword="null"/> if no
+    /// standby holds a snapshot.
+    /// </summary>
     public async Task<TimeSpan?> ReadAgeAsync(NpgsqlConnection connection)
     {
-        // Who may not see a standby's id reads null.
+        // A role that is not allowed to see a standby's transaction ID reads null.
         await using var command = new NpgsqlCommand(
             """
             SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint, (
@@ -30,8 +34,9 @@ internal sealed class StandbySnapshots(TimeProvider time)
         return AgeOf(next, held);
     }
 
-    /// <param name="next">The first transaction id that was not in use, with its epoch.</param>
-    /// <param name="held">Without an epoch, as it is told.</param>
+    /// <summary>Computes the age of the held transaction ID.</summary>
+    /// <param name="next">The first unassigned transaction ID, including its wraparound epoch.</param>
+    /// <param name="held">The 32-bit transaction ID that a standby holds, as PostgreSQL reports it.</param>
     private TimeSpan? AgeOf(long next, long? held)
     {
         DateTimeOffset now = time.GetUtcNow();

@@ -3,15 +3,19 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>What a database says of the cluster that it belongs to (rule 1): written once, at bootstrap.</summary>
-/// <param name="Peers">The peers stored in this database, in key order; the cluster may have more elsewhere.</param>
+/// <summary>The cluster that a database belongs to, as written once at bootstrap (rule 1).</summary>
+/// <param name="Peers">
+/// The peers in this database, sorted by key. The cluster can have more peers in other databases.
+/// </param>
 public sealed record StoredCluster(Guid ClusterId, int Groups, IReadOnlyList<StoredPeer> Peers);
 
 public sealed record StoredPeer(PeerKey Key, Guid StorageId);
 
-/// <summary>A peer's first state.</summary>
-/// <param name="StorageId">Random; listed beside the peer id in the replicated configuration.</param>
-/// <param name="HardState">Its commit index is the snapshot's index: the log is empty.</param>
+/// <summary>The initial state of a peer.</summary>
+/// <param name="StorageId">A random ID that the replicated membership lists with the peer ID.</param>
+/// <param name="HardState">
+/// The hard state. Its commit index equals the snapshot index, because the log is empty.
+/// </param>
 public sealed record NewPeer(
     PeerKey Key,
     Guid StorageId,
@@ -20,13 +24,15 @@ public sealed record NewPeer(
     Term SnapshotTerm,
     ReadOnlyMemory<byte> SnapshotData);
 
-/// <summary>A database that is a silo's and takes part in a cluster from here on.</summary>
+/// <summary>The data to store when a silo's database joins a cluster.</summary>
 internal sealed record JoiningCluster(Guid ClusterId, int Groups, StoredSilo Silo);
 
-/// <summary>Which silo of a cluster a database belongs to.</summary>
+/// <summary>The silo that owns a database.</summary>
 /// <param name="StorageId">
-/// Of the silo's peer in group 0, and what those of its other first peers are made of: random, stored before any other
-/// silo is told of it (rule 1).
+/// The storage ID of the silo's peer in group 0, from which the IDs of its other initial peers are derived. It is
+/// random and is stored before it is reported to any other silo (rule 1).
 /// </param>
-/// <param name="Bootstrap">Where its cluster began; null: it has not taken part in any.</param>
+/// <param name="Bootstrap">
+/// The cluster's bootstrap record, or <see langword="null"/> if the silo has not joined a cluster.
+/// </param>
 public sealed record StoredSilo(string SiloId, Guid StorageId, byte[]? Bootstrap);

@@ -1,8 +1,8 @@
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The server said that it did as asked, but with a warning that it no longer waits for a synchronous standby: not durable
-/// for certain (rule 7).
+/// The exception that is thrown when PostgreSQL reports success but warns that it stopped waiting for a synchronous
+/// standby. The write may not be durable (rule 7).
 /// </summary>
 public sealed class UnconfirmedException(string warning)
-    : Exception($"PostgreSQL answered with a warning, so that the outcome is unknown: {warning}");
+    : Exception($"The outcome of the command is unknown because PostgreSQL returned a warning: {warning}");

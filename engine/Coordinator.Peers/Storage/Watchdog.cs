@@ -5,17 +5,18 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Bounds a command by closing its socket (rule 7). Invariant: when it throws because time was up, the connection is
-/// gone, and what the server makes of the command is unknown.
+/// Enforces a timeout on a command by closing its socket (rule 7). After a timeout, the connection is unusable and the
+/// outcome of the command is unknown.
 /// </summary>
 internal static class Watchdog
 {
-    // How long the closed socket may take to surface in the command; it is abandoned after that, not waited for.
+    // How long to wait for the command to notice the closed socket. After that, the command is abandoned.
     private static readonly TimeSpan Surfacing = TimeSpan.FromSeconds(1);
 
-    /// <exception cref="NpgsqlException">The connection broke, or the server says no.</exception>
-    /// <exception cref="TimeoutException">It took longer than <paramref name="timeout"/>.</exception>
-    /// <exception cref="OperationCanceledException">The caller no longer waits.</exception>
+    /// <summary>Runs a command, and closes the socket on timeout or cancellation.</summary>
+    /// <exception cref="NpgsqlException">The connection broke, or the server returned an error.</exception>
+    /// <exception cref="TimeoutException">The command took longer than <paramref name="timeout"/>.</exception>
+    /// <exception cref="OperationCanceledException">The caller canceled the wait.</exception>
     public static async Task<T> RunAsync<T>(
         NpgsqlConnection connection,
         Func<Task<T>> command,
@@ -36,9 +37,9 @@ internal static class Watchdog
             catch (InvalidOperationException e)
                 when (e is ObjectDisposedException || connection.State != ConnectionState.Open)
             {
-                // So the driver tells of a connection that broke between two commands, or at the end of one; while it
-                // is still taking the connection down, the state says Open.
-                throw new NpgsqlException($"The connection broke: {e.Message}", e);
+                // The driver throws these exceptions when a connection breaks between two commands or at the end of
+                // one. While it is still closing the connection, the state remains Open.
+                throw new NpgsqlException($"The database connection was lost: {e.Message}", e);
             }
         }
 
@@ -46,6 +47,6 @@ internal static class Watchdog
         await ((Task)running.WaitAsync(Surfacing, time, CancellationToken.None))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
-        throw new TimeoutException($"PostgreSQL did not answer within {timeout}; the connection was closed.");
+        throw new TimeoutException($"PostgreSQL did not respond within {timeout}. The connection was closed.");
     }
 }

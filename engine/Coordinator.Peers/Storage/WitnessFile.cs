@@ -5,24 +5,29 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The file beside the silo that is a witness of one peer's storage (rule 4), in lines that a person can read. Invariants:
-/// it holds what was written, whole, from the moment that <see cref="WriteAsync"/> ends: a new file is flushed, takes the old
-/// one's name, and the folder is flushed. A mark is overwritten only by one that covers it, a verdict never: silos of one
-/// machine may share the folder, and one that has lost the peer to another may write late.
+/// The durability marker of one peer's storage (rule 4), kept as a human-readable file on the silo's machine.
 /// </summary>
+/// <remarks>
+/// Invariants: when <see cref="WriteAsync"/> completes, the file is complete and durable, because a new file is flushed
+/// and renamed, and the directory is then flushed. A mark is overwritten only by a mark that covers it, and a verdict
+/// is never overwritten. This matters because silos on one machine can share the directory, and a silo that has lost
+/// the peer can write late.
+/// </remarks>
 internal sealed class WitnessFile : IWitness
 {
     private const string Heading = "Coordinator witness 1";
     private const int LockTriesMax = 200;
 
-    /// <summary>Another silo has the file for as long as a write takes.</summary>
+    /// <summary>
+    /// The delay between attempts to lock the file. Another silo holds the lock only for the duration of one write.
+    /// </summary>
     private static readonly TimeSpan LockAgain = TimeSpan.FromMilliseconds(5);
 
     private readonly string _folder;
     private readonly string _path;
     private readonly Guid _storageId;
 
-    /// <param name="folder">Of each storage id there is a file of its own, and one that is locked to write it.</param>
+    /// <param name="folder">The directory that contains one marker file and one lock file per storage ID.</param>
     public WitnessFile(string folder, Guid storageId)
     {
         _folder = folder;
@@ -32,8 +37,8 @@ internal sealed class WitnessFile : IWitness
 
     public static string PathOf(string folder, Guid storageId) => Path.Combine(folder, storageId.ToString("D"));
 
-    /// <summary>Null: there is none, and nothing is known.</summary>
-    /// <exception cref="CorruptRowException">It is not as it was written: it may have said what can't be read any more.</exception>
+    /// <summary>Reads the marker, or returns <see langword="null"/> if the file does not exist.</summary>
+    /// <exception cref="CorruptRowException">The file is corrupt, so evidence may have been lost.</exception>
     public StorageWitness? Read()
     {
         if (!File.Exists(_path))
@@ -45,7 +50,7 @@ internal sealed class WitnessFile : IWitness
         if (lines.Length != 9 || lines[0] != Heading || lines[7] != $"checksum {Checksum(lines[..7])}"
             || lines[1] != $"storage {_storageId:D}")
         {
-            throw new CorruptRowException($"file {_path}: checksum");
+            throw new CorruptRowException($"file {_path}: checksum mismatch");
         }
 
         string verdict = lines[6]["verdict".Length..].Trim();
@@ -57,11 +62,11 @@ internal sealed class WitnessFile : IWitness
 
     public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => Task.Run(Read, cancellationToken);
 
-    /// <summary>Below whatever an activation has written, so that this stays.</summary>
+    /// <summary>Writes the lowest possible mark, so that a mark from any activation is kept.</summary>
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
         WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);
 
-    /// <summary>A write that has begun is not cut short.</summary>
+    /// <summary>Updates the marker. A write that has started is not canceled.</summary>
     public Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken) => Task.Run(
         async () =>
         {
@@ -71,10 +76,13 @@ internal sealed class WitnessFile : IWitness
         },
         cancellationToken);
 
-    /// <summary>The file that is locked to write it stays: somebody may have it open.</summary>
+    /// <summary>Deletes the marker file. The lock file is kept, because another process may have it open.</summary>
     public Task DeleteAsync(CancellationToken cancellationToken) => Task.Run(() => File.Delete(_path), cancellationToken);
 
-    /// <exception cref="IOException">It can't be locked, or others have had it for a second.</exception>
+    /// <summary>Acquires the lock file.</summary>
+    /// <exception cref="IOException">
+    /// The file cannot be locked, or another process has held it for one second.
+    /// </exception>
     private async Task<FileStream> LockAsync(CancellationToken cancellationToken)
     {
         for (int tries = 1; ; tries++)
@@ -100,7 +108,7 @@ internal sealed class WitnessFile : IWitness
         return next.Mark;
     }
 
-    /// <summary>What is damaged has nothing that could be compared.</summary>
+    /// <summary>Reads the marker, treating a corrupt file as missing because it has nothing to compare with.</summary>
     private StorageWitness? ReadWhole()
     {
         try

@@ -3,31 +3,47 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>How a silo keeps watch over the age of its own database (rule 4).</summary>
+/// <summary>Options that control how a silo detects that its database was rolled back (rule 4).</summary>
 public sealed record WitnessOptions
 {
-    /// <summary>Where a file for each peer is kept, apart from the database; null: nowhere.</summary>
+    /// <summary>
+    /// The directory for the durability marker files, one per peer, or <see langword="null"/> to keep no files. It must
+    /// be separate from the database.
+    /// </summary>
     public string? Folder { get; init; }
 
-    /// <summary>An operator vouches for the database as it is now: it is taken as it is, once, whatever others have seen.</summary>
+    /// <summary>
+    /// Whether the operator has declared the database trustworthy. If so, this start accepts it as it is, regardless of
+    /// any evidence of a rollback.
+    /// </summary>
     public bool TrustStorage { get; init; }
 
-    /// <summary>All peers store in one database, so the file alone can tell.</summary>
+    /// <summary>
+    /// Whether all peers share one database, so that only the durability marker can reveal a rollback.
+    /// </summary>
     internal bool IsShared { get; init; }
 
-    /// <summary>A group of one peer begins anew by itself when its database has perhaps lost something, in place of waiting for an operator.</summary>
+    /// <summary>
+    /// Whether a single-peer group recovers automatically from possible data loss instead of waiting for an operator.
+    /// </summary>
     internal bool Renews { get; init; }
 
-    /// <summary>By peer and storage id: in place of files, where all silos reach it; null: in files, or nowhere.</summary>
+    /// <summary>
+    /// Creates the durability marker for a peer and storage ID in a table that all silos can reach. If
+    /// <see langword="null"/>, <see cref="Folder"/> is used.
+    /// </summary>
     internal Func<PeerKey, Guid, IWitness>? Rows { get; init; }
 
-    /// <summary>Whether the rows tell of storage of any peer that has promised something; null: there are none.</summary>
+    /// <summary>
+    /// Returns whether the marker table shows that any peer has voted or acknowledged an entry. It is
+    /// <see langword="null"/> if there is no marker table.
+    /// </summary>
     internal Func<CancellationToken, Task<bool>>? KnowPromisesAsync { get; init; }
 
-    /// <summary>Whether there is a witness of each peer.</summary>
+    /// <summary>Whether durability markers are kept.</summary>
     internal bool IsKept => Rows is not null || Folder is not null;
 
-    /// <summary>Null: none is kept.</summary>
+    /// <summary>Returns the peer's durability marker, or <see langword="null"/> if markers are not kept.</summary>
     internal IWitness? Of(PeerKey key, Guid storageId) =>
         Rows?.Invoke(key, storageId) ?? (Folder is null ? null : new WitnessFile(Folder, storageId));
 }

@@ -4,11 +4,13 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// The writes of one statement as columns: one array for each parameter, a row for each peer or entry.
+/// The writes of one statement in columnar form, with one array per SQL parameter and one element per peer or entry.
 /// </summary>
 internal sealed class WriteBatch
 {
-    /// <param name="isPacked">Whether a write's entries go into rows of <see cref="LogBatch"/>, not each into one of its own.</param>
+    /// <param name="isPacked">
+    /// Returns whether a write's entries are stored in <see cref="LogBatch"/> rows instead of one row per entry.
+    /// </param>
     public WriteBatch(IReadOnlyList<PeerWrite> writes, Func<PeerWrite, bool> isPacked)
     {
         Writes = writes;
@@ -58,7 +60,7 @@ internal sealed class WriteBatch
     public int[] Checksums { get; }
     public long?[] FirstIndexes { get; }
 
-    /// <summary>Of the log after the write; null: as it was.</summary>
+    /// <summary>The last log index after each write, or <see langword="null"/> if it is unchanged.</summary>
     public long?[] LastIndexes { get; }
 
     public int?[] LogChecksums { get; }
@@ -72,10 +74,10 @@ internal sealed class WriteBatch
     public long?[] SnapshotBytes { get; }
     public int?[] SnapshotChecksums { get; }
 
-    /// <summary>Null: as they were.</summary>
+    /// <summary>The encoded sightings of each write, or <see langword="null"/> if they are unchanged.</summary>
     public byte[]?[] Sightings { get; }
 
-    /// <summary>Which write an entry belongs to, counted from 1.</summary>
+    /// <summary>The one-based number of the write that each entry belongs to.</summary>
     public int[] EntryWrites { get; }
 
     public long[] EntryIndexes { get; }
@@ -85,10 +87,10 @@ internal sealed class WriteBatch
     public ReadOnlyMemory<byte>[] EntryData { get; }
     public int[] EntryChecksums { get; }
 
-    /// <summary>Each with the write that it belongs to, counted from 1.</summary>
+    /// <summary>The batch rows, each with the one-based number of its write.</summary>
     public (int Write, LogBatch Row)[] Packed { get; }
 
-    /// <summary>Payload bytes of a write, by which statements are bounded.</summary>
+    /// <summary>Returns the payload size of a write, which is used to limit the size of a statement.</summary>
     public static long BytesOf(PeerWrite write) => write.Entries.Sum(e => (long)e.Data.Length);
 
     private static long? LastIndex(PeerWrite write) =>

@@ -3,16 +3,19 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>What a write must keep to by itself; what it must keep to against the row, the statement checks.</summary>
+/// <summary>
+/// Validates the internal consistency of a write. The SQL statement checks its consistency with the stored row.
+/// </summary>
 internal static class WriteRules
 {
-    /// <exception cref="ArgumentException">The write contradicts itself: a broken invariant of its maker.</exception>
+    /// <summary>Validates a write.</summary>
+    /// <exception cref="ArgumentException">The write is inconsistent, which indicates a bug in the caller.</exception>
     public static void Validate(PeerWrite write)
     {
         if (Broken(write) is { } broken)
         {
             throw new ArgumentException(
-                $"Write {write.WriteSeq} of peer {write.Key} (epoch {write.Epoch}): {broken}.", nameof(write));
+                $"Write {write.WriteSeq} of peer {write.Key} (epoch {write.Epoch}) is invalid: {broken}.", nameof(write));
         }
     }
 
@@ -30,12 +33,12 @@ internal static class WriteRules
 
             if (i > 0 && entries[i].Term < entries[i - 1].Term)
             {
-                return $"entry {entries[i].Index} has an earlier term than the one before";
+                return $"entry {entries[i].Index} has a lower term than the previous entry";
             }
 
             if (entries[i].Term > state.Term)
             {
-                return $"entry {entries[i].Index} has term {entries[i].Term}, HardState {state.Term}";
+                return $"entry {entries[i].Index} has term {entries[i].Term}, which is above the HardState term {state.Term}";
             }
         }
 
@@ -46,7 +49,7 @@ internal static class WriteRules
 
     private static string? BrokenSnapshot(PeerWrite write)
     {
-        // Chunks of an earlier epoch are garbage, and may be gone.
+        // Chunks of an earlier epoch are obsolete and may already have been deleted.
         if (write.Snapshot is { } snapshot && snapshot.Epoch != write.Epoch)
         {
             return $"the snapshot's chunks were written in epoch {snapshot.Epoch}";
@@ -54,7 +57,7 @@ internal static class WriteRules
 
         if (write.Entries.Count > 0 && write.CompactThrough >= write.Entries[0].Index)
         {
-            return $"it compacts through {write.CompactThrough} what it appends";
+            return $"it compacts through index {write.CompactThrough}, which includes entries that it appends";
         }
 
         if (!write.ReplaceLog)

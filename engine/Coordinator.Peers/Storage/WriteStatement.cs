@@ -4,22 +4,30 @@ using Npgsql;
 namespace Coordinator.Grains.Storage;
 
 /// <summary>
-/// Rule 3's statement, prepared on a connection of its own: one round trip, one implicit transaction for any number of
-/// peers. Invariant: a peer's row, log and pointer change together or not at all, and only on a row that matches.
+/// The fenced write statement of rule 3, prepared on a dedicated connection. It writes any number of peers in one round
+/// trip and one implicit transaction.
 /// </summary>
+/// <remarks>
+/// Invariant: a peer's row, log and snapshot pointer change atomically, and only if the row matches the expected
+/// values.
+/// </remarks>
 internal sealed class WriteStatement : IAsyncDisposable
 {
-    // Locks are taken in key order and never waited for, so statements of several silos cannot deadlock. An UPDATE
-    // that meets a row changed since the statement began checks its newest version again, so a take-over between the
-    // statement's snapshot and its lock fences it. What matched was last written by this very activation, before this
-    // statement was sent: the snapshot that the log is read by is no older than the row.
+    // Locks are taken in key order and never waited for, so statements from several silos cannot deadlock. An UPDATE
+    // rechecks the newest version of a row that changed after the statement began, so a takeover between the
+    // statement's snapshot and its lock fences the write. A matching row was last written by this activation before the
+    // statement was sent, so the snapshot that reads the log is no older than the row.
     //
-    // All parts see one snapshot, so a row cannot be deleted and inserted again: entries that the log already has are
-    // overwritten, and only those past the new ones are deleted. The delete and the insert touch different rows.
-    // The head is dropped from where the last write left off: else each would step over all dead rows that no vacuum has removed yet.
-    // Rows are looked up for one peer after the other, and not by a join: for that, a plan made while the table was empty reads all of it.
+    // All parts of the statement see one snapshot, so a row cannot be deleted and reinserted. Existing entries are
+    // therefore overwritten, and only entries beyond the new ones are deleted. The delete and the insert touch
+    // different rows.
     //
-    // Raft: the term never falls (§5.1), a vote never changes within a term (§5.2), what is committed stays (rule 8).
+    // Compaction starts where the previous write stopped, to avoid scanning dead rows that have not been vacuumed yet.
+    // Rows are looked up per peer instead of with a join, because a join that was planned while the table was empty
+    // would read the whole table.
+    //
+    // Raft conditions: the term never decreases (§5.1), a vote never changes within a term (§5.2), and committed
+    // entries are kept (rule 8).
     private const string Changes =
         """
         /* write */ WITH wanted AS MATERIALIZED (
@@ -100,9 +108,9 @@ internal sealed class WriteStatement : IAsyncDisposable
         FROM wanted w
         """;
 
-    // What counts of a stored batch is what lies above drop_through and up to keep_through, which is null if no entry is replaced. A batch
-    // with nothing of that is deleted, and one with a part is narrowed. New batches are of writes
-    // that replace nothing, so their keys are free.
+    // The valid part of a stored batch is above drop_through and up to keep_through, which is null if no entry is
+    // replaced. A batch with no valid part is deleted, and a partly valid batch is narrowed. New batches come only from
+    // writes that replace nothing, so their keys cannot conflict.
     private static readonly string BatchChanges =
         $"""
         , narrowed AS MATERIALIZED (
@@ -153,7 +161,7 @@ internal sealed class WriteStatement : IAsyncDisposable
 
     public static string SqlOf(bool hasBatches) => $"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}";
 
-    /// <summary>Connects and prepares; nothing is written if it throws.</summary>
+    /// <summary>Opens a connection and prepares the statement. If this method throws, nothing was written.</summary>
     public static async Task<WriteStatement> PrepareAsync(DatabaseConnections connections)
     {
         NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
@@ -171,16 +179,18 @@ internal sealed class WriteStatement : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether the database has got its table of batches since this was prepared. Asked when an activation is new here: its peer may have
-    /// come from a silo that has written some, and they have to go when they are replaced. Nothing is written if it throws.
+    /// Returns whether the <c>log_batch</c> table was created after this statement was prepared. The check runs for
+    /// each activation that is new on this connection, because another silo may have written batches that must be
+    /// deleted when they are replaced. If this method throws, nothing was written.
     /// </summary>
     public async ValueTask<bool> IsOutdatedAsync(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
         !_hasBatches && !writes.All(_tails.Knows) && await HasBatchesAsync(_connection, connections);
 
     /// <summary>
-    /// One outcome for each write, in order. Whatever it throws, the writes may have landed, or land later.
+    /// Executes the writes and returns their outcomes in order. After any exception, the writes may have committed or
+    /// may still commit.
     /// </summary>
-    /// <exception cref="UnconfirmedException">A synchronous standby has not confirmed them (rule 7).</exception>
+    /// <exception cref="UnconfirmedException">A synchronous standby did not confirm the writes (rule 7).</exception>
     public async Task<WriteOutcome[]> ExecuteAsync(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
     {
         _warnings.Clear();
@@ -223,8 +233,8 @@ internal sealed class WriteStatement : IAsyncDisposable
         return outcomes;
     }
 
-    // The server commits after the rows and the command's completion were sent, when it reads the Sync that follows:
-    // only the end of the reader, which waits for the answer to that, confirms it.
+    // The server commits when it reads the Sync message, after it has sent the rows and the command completion. The
+    // commit is therefore confirmed only at the end of the reader, which waits for the response to Sync.
     private async Task<WriteOutcome[]> ReadOutcomesAsync(int writes)
     {
         var outcomes = new WriteOutcome[writes];
@@ -248,7 +258,7 @@ internal sealed class WriteStatement : IAsyncDisposable
         "fenced" => WriteOutcome.Fenced,
         "busy" => WriteOutcome.Busy,
         "missing" => WriteOutcome.Missing,
-        _ => throw new InvalidOperationException($"The write statement answered {word}."),
+        _ => throw new InvalidOperationException($"The write statement returned the unexpected outcome '{word}'."),
     };
 
     private void Bind(IReadOnlyList<PeerWrite> writes)

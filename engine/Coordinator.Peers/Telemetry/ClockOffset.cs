@@ -1,17 +1,17 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Compares this machine's wall clock with another one. No decision of a group hangs on wall clocks; but the times in logs,
-/// the validity of certificates, and where a restored group begins, do.
+/// Compares this machine's wall clock with another clock. No group decision depends on wall clocks, but log timestamps,
+/// certificate validity and the initial index of a restored group do.
 /// </summary>
 internal static class ClockOffset
 {
-    /// <summary>Machines whose clocks are kept right differ by milliseconds.</summary>
+    /// <summary>The offset that triggers a warning. Synchronized clocks differ by only milliseconds.</summary>
     public static readonly TimeSpan Alarm = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// By how much the other clock is certainly ahead. However long the answer took, it says nothing against a clock that
-    /// read a moment between the question and the answer.
+    /// Returns a lower bound on how far the other clock is ahead, which is negative if it is behind. A reading between
+    /// the times of the request and the response counts as no offset, regardless of the latency.
     /// </summary>
     public static TimeSpan AtLeast(DateTimeOffset asked, DateTimeOffset told, DateTimeOffset answered) =>
         told < asked ? told - asked

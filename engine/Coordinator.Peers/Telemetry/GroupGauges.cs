@@ -5,10 +5,11 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// What the groups and peers of this process are like at the moment when somebody looks. Invariants: nothing is kept or
-/// counted for it but late jobs and long waits; and what a group has is told by the silo that leads it alone, so that the silos' sum is the cluster's.
-/// </summary>
+/// <summary>Observable gauges for the groups and peers of this process.</summary>
+/// <remarks>
+/// Invariants: values are computed on demand, and only the counts of late jobs and long waits are cached. Only the
+/// leader's silo reports a group's contents, so the sum over all silos is the cluster total.
+/// </remarks>
 internal sealed class GroupGauges : IDisposable
 {
     private const string GroupTag = "coordinator.group";
@@ -19,40 +20,40 @@ internal sealed class GroupGauges : IDisposable
     public GroupGauges(IReadOnlyList<HostedGroup> groups, TimeProvider time)
     {
         _groups = groups;
-        OfPeers("coordinator.peer.running", "{peer}", "1: the peer takes part in its group; 0: it is comparing, suspended, quarantined or stopped.",
+        OfPeers("coordinator.peer.running", "{peer}", "1 if the peer participates in its group, or 0 if it is comparing, suspended, quarantined or stopped.",
             peer => peer.Service == ServiceState.Running ? 1 : 0);
-        OfPeers("coordinator.peer.leader", "{leader}", "1: the peer leads its group.",
+        OfPeers("coordinator.peer.leader", "{leader}", "1 if the peer is the leader of its group, otherwise 0.",
             peer => peer is { Service: ServiceState.Running, Role: RaftState.Leader } ? 1 : 0);
-        OfPeers("coordinator.peer.term", "{term}", "The term that the peer is in.", peer => peer.Term.Value);
-        OfPeers("coordinator.peer.commit.lag", "{entry}", "Entries of the peer's log that it does not know to be on a majority's disks.",
+        OfPeers("coordinator.peer.term", "{term}", "The current Raft term of the peer.", peer => peer.Term.Value);
+        OfPeers("coordinator.peer.commit.lag", "{entry}", "The number of entries in the peer's log that it does not know to be committed.",
             peer => peer.LastIndex - peer.CommitIndex);
-        OfPeers("coordinator.peer.apply.lag", "{entry}", "Committed entries that the peer has not applied yet.",
+        OfPeers("coordinator.peer.apply.lag", "{entry}", "The number of committed entries that the peer has not applied yet.",
             peer => peer.CommitIndex - peer.AppliedIndex);
 
         _meter.CreateObservableGauge("coordinator.group.ready",
             () => _groups.Select(group => new Measurement<int>(group.Gateway.IsReady ? 1 : 0, Of(group))), "{group}",
-            "1: this silo would serve a linearizable request to the group now.");
-        OfGroups("coordinator.group.failures_tolerated", "{voter}", "How many of the voters that have caught up may be lost now with a quorum left.",
+            "1 if this server can serve linearizable requests for the group, otherwise 0.");
+        OfGroups("coordinator.group.failures_tolerated", "{voter}", "The number of caught-up voters that can fail without losing the quorum.",
             (group, _) => GroupView.FailuresTolerated(group.View().Voters()));
-        OfGroups("coordinator.group.grants_held_back", "s", "For how long the group grants nothing more, since it was restored.",
+        OfGroups("coordinator.group.grants_held_back", "s", "The remaining grace period after a restore, during which the group grants nothing.",
             (_, leader) => Math.Max(0, leader.HeldBackUntilMs - time.GetUtcNow().ToUnixTimeMilliseconds()) / 1000);
-        OfGroups("coordinator.group.sessions", "{session}", "Sessions of clients.", (_, leader) => leader.Sessions);
-        OfGroups("coordinator.group.holdings", "{holding}", "Locks, permits, elections and leases that are held.", (_, leader) => leader.Holdings);
-        OfGroups("coordinator.group.waiters", "{waiter}", "Requests that wait for somebody to let go.", (_, leader) => leader.Waiters);
-        OfLeaders("coordinator.group.deadlocked", "{session}", "Sessions that have waited for each other for a minute, counted once a minute.",
+        OfGroups("coordinator.group.sessions", "{session}", "The number of client sessions.", (_, leader) => leader.Sessions);
+        OfGroups("coordinator.group.holdings", "{holding}", "The number of held locks, permits, leaderships and leases.", (_, leader) => leader.Holdings);
+        OfGroups("coordinator.group.waiters", "{waiter}", "The number of requests that are waiting for a holder to release.", (_, leader) => leader.Waiters);
+        OfLeaders("coordinator.group.deadlocked", "{session}", "The number of sessions that have been deadlocked for at least a minute. Updated once a minute.",
             group => group.LongWaits()?.Deadlocked);
-        OfLeaders("coordinator.group.longest_wait", "s", "How long somebody has waited for anything but an election, looked at once a minute.",
+        OfLeaders("coordinator.group.longest_wait", "s", "The duration of the longest current wait, excluding elections. Updated once a minute.",
             group => group.LongWaits()?.LongestUs / 1_000_000);
-        OfLeaders("coordinator.group.jobs.late", "{job}", "Scheduled jobs that have not succeeded in time, counted once a minute.", group => group.LateJobs());
-        OfGroups("coordinator.group.keys", "{key}", "Keys of the configuration.", (_, leader) => leader.Keys);
-        OfGroups("coordinator.group.configuration.size", "By", "About what the configuration takes of a snapshot, without its history.",
+        OfLeaders("coordinator.group.jobs.late", "{job}", "The number of scheduled jobs that have not succeeded in time. Updated once a minute.", group => group.LateJobs());
+        OfGroups("coordinator.group.keys", "{key}", "The number of configuration keys.", (_, leader) => leader.Keys);
+        OfGroups("coordinator.group.configuration.size", "By", "The approximate size of the configuration in a snapshot, excluding its history.",
             (_, leader) => leader.ConfigurationBytes);
 
-        OfDatabase("coordinator.database.usable", "{database}", "1: the last check of this silo's databases got an answer, and no setting is refused.",
+        OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);
-        OfDatabase("coordinator.database.snapshot.age", "s", "Age of the oldest snapshot that a session holds in them: writes slow down behind it.",
+        OfDatabase("coordinator.database.snapshot.age", "s", "The age of the oldest open MVCC snapshot in this server's databases. An old snapshot slows down writes.",
             health => (health.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds);
-        OfDatabase("coordinator.database.clock.offset", "s", "By how much their servers' clocks are ahead of this machine's, at the least.",
+        OfDatabase("coordinator.database.clock.offset", "s", "A lower bound on how far the database servers' clocks are ahead of this machine's clock.",
             health => health.ClockOffset?.TotalSeconds);
     }
 
@@ -71,13 +72,17 @@ internal sealed class GroupGauges : IDisposable
             : Array.Empty<Measurement<long>>()),
         unit, description);
 
-    /// <param name="read">Null: the group is not led from here, or its leader has not counted yet.</param>
+    /// <summary>Creates a gauge for a count that each group's leader maintains.</summary>
+    /// <param name="read">
+    /// Returns the count, or <see langword="null"/> if the leader is not local or has not counted yet.
+    /// </param>
     private void OfLeaders(string name, string unit, string description, Func<HostedGroup, long?> read) => _meter.CreateObservableGauge(
         name,
         () => _groups.SelectMany(group => read(group) is { } count ? [new Measurement<long>(count, Of(group))] : Array.Empty<Measurement<long>>()),
         unit, description);
 
-    /// <param name="read">Null: not known.</param>
+    /// <summary>Creates a gauge from the database health.</summary>
+    /// <param name="read">Returns the value, or <see langword="null"/> if it is unknown.</param>
     private void OfDatabase(string name, string unit, string description, Func<DatabaseHealth, double?> read) => _meter.CreateObservableGauge(
         name,
         () => _groups.Take(1).Select(group => read(group.Host.GetDatabaseHealth())).OfType<double>().Select(value => new Measurement<double>(value)),

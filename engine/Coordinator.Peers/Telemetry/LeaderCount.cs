@@ -3,26 +3,32 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// What the leader of a group has counted in its state. Invariant: it counts at most once a minute, only if somebody looks, and only if there is
-/// anything to count; whoever looks never waits for it, and it wakes no group that rests.
-/// </summary>
-/// <param name="isAny">Whether there is anything to count.</param>
+/// <summary>Caches a count that a group's leader computes from its state.</summary>
+/// <remarks>
+/// Invariants: the count is refreshed about once a minute at most, only when it is read, and only if there is something
+/// to count. A reader never waits, and a quiesced group is never woken.
+/// </remarks>
+/// <param name="isAny">Returns whether there is anything to count.</param>
 internal sealed class LeaderCount<T>(Func<ReplicaStatus, bool> isAny, Func<ReplicaMachine, T> count, TimeProvider time)
     where T : struct
 {
-    /// <summary>Whoever looks once a minute gets a new count each time.</summary>
+    /// <summary>
+    /// The refresh interval. It is slightly less than a minute, so that a reader that polls every minute always
+    /// triggers a refresh.
+    /// </summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(50);
 
     private volatile Counted? _last;
 
-    /// <summary>Null: this leader has not counted yet.</summary>
+    /// <summary>
+    /// Returns the cached count, or <see langword="null"/> if the current leader has not counted yet.
+    /// </summary>
     public T? Read(PeerLoop leader)
     {
         ReplicaStatus status = leader.Status;
         if (!isAny(status))
         {
-            // Or it would be told as news when there is something to count again.
+            // Clear the cache, so that a stale count is not reported when there is something to count again.
             _last = null;
             return default(T);
         }

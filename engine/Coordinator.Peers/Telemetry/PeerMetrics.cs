@@ -4,7 +4,8 @@ using System.Diagnostics.Metrics;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Where the time of a write goes within a silo, stage by stage. Invariant: without a listener it costs a look at a flag.
+/// Metrics for the latency of each stage of a write within a silo. Without a listener, each measurement costs only a
+/// flag check.
 /// </summary>
 internal static class PeerMetrics
 {
@@ -12,7 +13,7 @@ internal static class PeerMetrics
 
     private static readonly Meter Meter = new(MeterName);
 
-    /// <summary>From 0.1 ms to 10 s.</summary>
+    /// <summary>Histogram buckets from 0.1 ms to 10 s.</summary>
     public static readonly InstrumentAdvice<double> Latency = new()
     {
         HistogramBucketBoundaries =
@@ -27,31 +28,32 @@ internal static class PeerMetrics
     };
 
     private static readonly Histogram<double> Queued = Meter.CreateHistogram(
-        "coordinator.command.queue.duration", "s", "Until the leader's loop takes a command from its inbox.", null, Latency);
+        "coordinator.command.queue.duration", "s", "The time that a command waits in the inbox of the leader's loop.", null, Latency);
 
     private static readonly Histogram<double> Committed = Meter.CreateHistogram(
         "coordinator.command.commit.duration", "s",
-        "From there until a majority has the command on disk and the leader has applied it.", null, Latency);
+        "The time from when the leader dequeues a command until the command is committed and applied.", null, Latency);
 
     private static readonly Histogram<double> Written = Meter.CreateHistogram(
-        "coordinator.storage.write.duration", "s", "One write of a peer's log to PostgreSQL, until it is on disk.", null, Latency);
+        "coordinator.storage.write.duration", "s", "The duration of one durable write of a peer's log to PostgreSQL.", null, Latency);
 
     private static readonly Histogram<int> Entries = Meter.CreateHistogram(
-        "coordinator.storage.write.entries", "{entry}", "Log entries of one such write.", null, Sizes);
+        "coordinator.storage.write.entries", "{entry}", "The number of log entries per write to PostgreSQL.", null, Sizes);
 
     private static readonly Counter<long> Messages = Meter.CreateCounter<long>(
-        "coordinator.peer.messages", "{message}", "Raft messages that the peers of this silo have sent.");
+        "coordinator.peer.messages", "{message}", "The number of Raft messages that this server's peers have sent.");
 
     public static void MessageSent() => Messages.Add(1);
 
-    /// <returns>The present moment; 0: nobody wants to know.</returns>
+    /// <summary>Returns the current timestamp, or 0 if the measurement is disabled.</summary>
     public static long Now(bool isWanted) => isWanted ? Stopwatch.GetTimestamp() : 0;
 
     public static bool MeasuresCommands => Queued.Enabled || Committed.Enabled;
 
     public static bool MeasuresWrites => Written.Enabled || Entries.Enabled;
 
-    /// <returns>When the loop has taken it.</returns>
+    /// <summary>Records the time that a command spent in the inbox.</summary>
+    /// <returns>The timestamp at which the loop dequeued the command.</returns>
     public static long Taken(long postedAt)
     {
         if (postedAt == 0)

@@ -1,9 +1,13 @@
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// Ticks since a follower heard its leader, a candidate campaigned, or a leader last checked its quorum.
-/// Invariant: Timeout &lt;= Randomized &lt; 2 * Timeout, so that candidates rarely campaign together (Raft §5.2).
+/// Counts the ticks since a follower last heard from its leader, a candidate campaigned, or a leader checked its
+/// quorum.
 /// </summary>
+/// <remarks>
+/// The randomized timeout is at least <see cref="Timeout"/> and less than twice that value, so candidates rarely
+/// campaign at the same time (Raft §5.2).
+/// </remarks>
 internal sealed class ElectionTimer(int timeout, ulong seed)
 {
     private SplitMix64 _random = new(seed);
@@ -14,7 +18,9 @@ internal sealed class ElectionTimer(int timeout, ulong seed)
 
     public int Randomized { get; private set; } = timeout;
 
-    /// <summary>A leader was heard lately enough to trust that it leads.</summary>
+    /// <summary>
+    /// Whether the last message from the leader is recent enough to assume that it is still the leader.
+    /// </summary>
     public bool WithinLease => Elapsed < Timeout;
 
     public bool IsExpired => Elapsed >= Randomized;
@@ -23,13 +29,13 @@ internal sealed class ElectionTimer(int timeout, ulong seed)
 
     public void Restart() => Elapsed = 0;
 
-    /// <summary>Starts again with another time-out.</summary>
+    /// <summary>Restarts the timer with a new random timeout.</summary>
     public void Redraw()
     {
         Elapsed = 0;
         Randomized = Timeout + _random.Next(Timeout);
     }
 
-    /// <summary>For transcripts, which fix what is random.</summary>
+    /// <summary>Sets the randomized timeout, so that transcript tests are deterministic.</summary>
     public void Override(int randomized) => Randomized = randomized;
 }

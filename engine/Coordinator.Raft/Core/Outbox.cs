@@ -1,10 +1,11 @@
 namespace Coordinator.Raft.Core;
 
-/// <summary>
-/// Messages that wait to be taken. Invariant: what promises something to another peer (a vote, an acknowledgement)
-/// waits until the state it rests on is durable; else a restart could break the promise (thesis §3.8). Rejections
-/// wait too: they may rest on a vote or on entries that aren't durable.
-/// </summary>
+/// <summary>Holds outgoing messages until the caller takes them.</summary>
+/// <remarks>
+/// A vote or an acknowledgment waits until the state that it depends on is durable. Otherwise, a restart could break
+/// the promise that it makes (thesis §3.8). Rejections also wait, because they can depend on a vote or on entries that
+/// are not yet durable.
+/// </remarks>
 internal sealed class Outbox(PeerId self)
 {
     private List<Message> _now = [];
@@ -16,7 +17,7 @@ internal sealed class Outbox(PeerId self)
     {
         bool needsTerm = message.Type is not (MessageType.Prop or MessageType.ReadIndex);
         Invariant.Require(
-            needsTerm == (message.Term != Term.Zero), $"{message.Type} to {message.To} has term {message.Term}");
+            needsTerm == (message.Term != Term.Zero), $"{message.Type} to {message.To} has the invalid term {message.Term}");
         Invariant.Require(!message.From.IsNone, $"{message.Type} to {message.To} has no sender");
         if (message.Type is MessageType.AppResp or MessageType.VoteResp or MessageType.PreVoteResp)
         {
@@ -24,11 +25,11 @@ internal sealed class Outbox(PeerId self)
             return;
         }
 
-        Invariant.Require(message.To != self && !message.To.IsNone, $"{message.Type} is addressed to {message.To}");
+        Invariant.Require(message.To != self && !message.To.IsNone, $"{message.Type} has the invalid recipient {message.To}");
         _now.Add(message);
     }
 
-    /// <summary>Messages that may go at once. The list is the caller's.</summary>
+    /// <summary>Removes and returns the messages that can be sent immediately. The caller owns the list.</summary>
     public List<Message> TakeNow()
     {
         List<Message> taken = _now;
@@ -36,7 +37,10 @@ internal sealed class Outbox(PeerId self)
         return taken;
     }
 
-    /// <summary>Messages that may go once everything so far is durable. The list is the caller's.</summary>
+    /// <summary>
+    /// Removes and returns the messages that can be sent after all pending writes are durable. The caller owns the
+    /// list.
+    /// </summary>
     public List<Message> TakeAfterAppend()
     {
         List<Message> taken = _afterAppend;

@@ -10,16 +10,19 @@ internal sealed partial class RaftCore
 
     private enum CampaignKind : byte
     {
-        /// <summary>Ask first.</summary>
+        /// <summary>A pre-vote round that precedes the actual election.</summary>
         PreElection,
         Election,
 
-        /// <summary>The leader asked for it: the others needn't protect it.</summary>
+        /// <summary>
+        /// An election that the leader requested. Voters grant their vote even within the leader's lease.
+        /// </summary>
         Transfer,
     }
 
     /// <summary>
-    /// A voter, as far as it knows, that isn't waiting for a snapshot: with one under way its log has a hole.
+    /// Whether this peer can campaign. It must be a voter in its own configuration and have no pending snapshot, which
+    /// would leave a gap in its log.
     /// </summary>
     private bool IsPromotable =>
         _tracker.Peers.Find(Id) is { IsLearner: false } && Log.Unstable.Snapshot is null;
@@ -37,14 +40,14 @@ internal sealed partial class RaftCore
 
         if (!IsPromotable)
         {
-            _trace?.Invoke($"{Id} can't campaign at term {Term}: it isn't a voter, or waits for a snapshot");
+            _trace?.Invoke($"{Id} cannot campaign at term {Term}: it is not a voter or has a pending snapshot");
             return;
         }
 
         if (HasUnappliedConfChange())
         {
-            // Its quorum could be that of a configuration that is no longer valid.
-            _trace?.Invoke($"{Id} can't campaign at term {Term}: it has yet to apply a membership change");
+            // The peer could otherwise count votes against an outdated configuration.
+            _trace?.Invoke($"{Id} cannot campaign at term {Term}: a membership change is not yet applied");
             return;
         }
 
@@ -63,13 +66,13 @@ internal sealed partial class RaftCore
             BecomeCandidate();
         }
 
-        // A pre-candidate asks for the term that it would campaign in.
+        // A pre-candidate requests votes for the term in which it would campaign.
         Term term = pre ? Term.Next : Term;
         LogPosition last = Log.Last;
         foreach (PeerId id in _tracker.Configuration.Voters.Ids())
         {
             Send(id == Id
-                // The own vote counts once it is durable, like every other.
+                // The peer's own vote counts only after it is durable, like any other vote.
                 ? new Message { Type = VoteAnswer(pre), To = Id, From = Id, Term = term }
                 : new Message
                 {
@@ -85,10 +88,12 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// At most one vote a term, first come first served, and only for a log at least as up-to-date as the own
-    /// (Raft §5.2, §5.4.1). A learner votes too: it may have been promoted and not know it yet, and the candidate may
-    /// need it.
+    /// Responds to a vote request. A peer grants at most one vote per term, to the first candidate whose log is at
+    /// least as up to date as its own (Raft §5.2, §5.4.1).
     /// </summary>
+    /// <remarks>
+    /// A learner also votes. It may have been promoted without knowing it yet, and the candidate may need its vote.
+    /// </remarks>
     private void AnswerVoteRequest(Message request)
     {
         bool pre = request.Type == MessageType.PreVote;
@@ -102,7 +107,7 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // The request's term, not the own: after a pre-vote they differ, and the candidate ignores an older one.
+        // Respond with the request's term. For a pre-vote, the local term is lower, and the candidate would ignore it.
         Send(new Message { Type = VoteAnswer(pre), To = request.From, From = Id, Term = request.Term });
         _trace?.Invoke($"{Id} grants {request.Type} to {request.From} at term {request.Term}");
         if (!pre)
@@ -117,7 +122,7 @@ internal sealed partial class RaftCore
         switch (message.Type)
         {
             case MessageType.App or MessageType.Heartbeat or MessageType.Snap:
-                // The term is the own: its leader has been elected (Raft §5.2).
+                // The message has the current term, so another peer has won this election (Raft §5.2).
                 BecomeFollower(message.Term, message.From);
                 StepFollower(message);
                 break;
@@ -143,7 +148,7 @@ internal sealed partial class RaftCore
                 BroadcastAppend();
                 break;
             case VoteResult.Lost:
-                // At the own term: the answers to a pre-vote carry one that nobody is in yet.
+                // Keep the local term. Pre-vote responses carry a future term that no peer has entered yet.
                 BecomeFollower(Term, PeerId.None);
                 break;
             default:
@@ -153,7 +158,7 @@ internal sealed partial class RaftCore
 
     private void Reject(Message request, MessageType answer)
     {
-        _trace?.Invoke($"{Id} rejects {request.Type} of {request.From} at term {request.Term}; own term {Term}");
+        _trace?.Invoke($"{Id} rejects {request.Type} from {request.From} at term {request.Term}; local term {Term}");
         Send(new Message { Type = answer, To = request.From, From = Id, Term = Term, Reject = true });
     }
 

@@ -2,7 +2,7 @@ using Coordinator.Raft.Log;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>What a follower does (Raft §5.3, §7).</summary>
+/// <summary>Follower behavior (Raft §5.3, §7).</summary>
 internal sealed partial class RaftCore
 {
     private void StepFollower(Message message)
@@ -28,7 +28,7 @@ internal sealed partial class RaftCore
                 ForgetLeader();
                 break;
             case MessageType.TimeoutNow:
-                // Never through a pre-vote: this is no return from a partition, and the round trip can be saved.
+                // Skip the pre-vote to save a round trip. The peer is not recovering from a partition.
                 Hup(CampaignKind.Transfer);
                 break;
             case MessageType.ReadIndex when !Leader.IsNone:
@@ -50,7 +50,7 @@ internal sealed partial class RaftCore
 
     private void ForgetLeader()
     {
-        // With lease-based reads the leader relies on this follower not to vote within its lease.
+        // With lease-based reads, the leader relies on this follower not voting during the lease.
         if (_options.ReadOnlyOption != ReadOnlyOption.LeaseBased)
         {
             Leader = PeerId.None;
@@ -61,7 +61,7 @@ internal sealed partial class RaftCore
     {
         if (append.Index < Log.Committed)
         {
-            // An old message: everything committed here is in the leader's log.
+            // The message is stale. All locally committed entries are also in the leader's log.
             SendAppendAnswer(append.From, Log.Committed);
             return;
         }
@@ -72,9 +72,9 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // The consistency check failed (Raft §5.3). The hint skips, a term at a time, what can't match.
+        // The consistency check failed (Raft §5.3). The hint skips whole terms of entries that cannot match.
         LogPosition hint = Log.FindPossibleMatch(Math.Min(append.Index, Log.LastIndex), append.LogTerm);
-        _trace?.Invoke($"{Id} rejects entries after {append.LogTerm}/{append.Index} of {append.From}, hint {hint}");
+        _trace?.Invoke($"{Id} rejects entries after {append.LogTerm}/{append.Index} from {append.From}, hint {hint}");
         Send(new Message
         {
             Type = MessageType.AppResp,
@@ -103,7 +103,7 @@ internal sealed partial class RaftCore
 
     public void LearnCommitted(long index, Term term)
     {
-        // Where index and term agree, so does everything before (Raft §5.3).
+        // If the index and term match, all preceding entries match as well (Raft §5.3).
         if (State != RaftState.Leader && term > Term.Zero && Log.TryGetTerm(index, out Term own) && own == term)
         {
             Log.CommitTo(index);
@@ -119,7 +119,10 @@ internal sealed partial class RaftCore
     private void SendAppendAnswer(PeerId to, long index) =>
         Send(new Message { Type = MessageType.AppResp, To = to, From = Id, Term = Term, Index = index });
 
-    /// <summary>Replaces log and configuration by a snapshot; false if it isn't needed or not for this peer.</summary>
+    /// <summary>
+    /// Replaces the log and the configuration with a snapshot. Returns <see langword="false"/> if the snapshot is not
+    /// needed or does not list this peer as a member.
+    /// </summary>
     private bool TryRestore(Snapshot snapshot)
     {
         if (snapshot.Index <= Log.Committed)
@@ -129,13 +132,14 @@ internal sealed partial class RaftCore
 
         if (!snapshot.ConfState.Contains(Id))
         {
-            _trace?.Invoke($"{Id} ignores snapshot {snapshot.Index}: it isn't a member in it");
+            _trace?.Invoke($"{Id} ignores snapshot {snapshot.Index}, which does not list it as a member");
             return false;
         }
 
         if (Log.Matches(new LogPosition(snapshot.Index, snapshot.Term)))
         {
-            // Log Matching (Raft §5.3): everything up to there is here already, and what follows is kept (§7).
+            // By Log Matching (Raft §5.3), the log already contains everything in the snapshot. Later entries are
+            // retained (§7).
             Log.CommitTo(snapshot.Index);
             return false;
         }

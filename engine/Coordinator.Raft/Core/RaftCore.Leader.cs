@@ -2,7 +2,7 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>What a leader makes of the answers (Raft §5.3).</summary>
+/// <summary>The leader's handling of responses (Raft §5.3).</summary>
 internal sealed partial class RaftCore
 {
     private void StepLeader(Message message)
@@ -44,7 +44,7 @@ internal sealed partial class RaftCore
                 HandleSnapshotStatus(failed: message.Reject, progress);
                 break;
             case MessageType.Unreachable when progress.State == ProgressState.Replicate:
-                // What is in flight is likely lost: find out from where.
+                // The in-flight entries are probably lost, so probe for the follower's position.
                 progress.BecomeProbe();
                 break;
             case MessageType.TransferLeader:
@@ -57,8 +57,8 @@ internal sealed partial class RaftCore
 
     private void HandleRejection(Message rejection, Progress progress)
     {
-        // The hint skips what the follower knows not to match; the own log may tell that more can't. Where the
-        // follower's term at the hint is below the own, they differ, and so they do wherever the own is above it.
+        // The hint skips the entries that the follower knows do not match, and the leader's log can rule out more. No
+        // leader entry at or before the hint can match if its term is higher than the follower's term at the hint.
         long nextProbe = rejection.LogTerm > Term.Zero
             ? Log.FindPossibleMatch(rejection.RejectHint, rejection.LogTerm).Index
             : rejection.RejectHint;
@@ -78,7 +78,8 @@ internal sealed partial class RaftCore
     private void HandleAcknowledgement(Message answer, Progress progress)
     {
         bool news = progress.TryUpdate(answer.Index);
-        // A probing follower that confirms what is known already, as after it was unreachable, replicates again.
+        // A probed follower that confirms its known match index, for example after it was unreachable, resumes
+        // replication.
         if (!news && !(progress.State == ProgressState.Probe && progress.Match == answer.Index))
         {
             return;
@@ -93,13 +94,13 @@ internal sealed partial class RaftCore
         }
         else if (!isSelf && progress.CanBumpCommit(Log.Committed))
         {
-            // Heartbeats tell the commit index too, only later.
+            // A heartbeat would also deliver the commit index, but later.
             SendAppend(answer.From, progress);
         }
 
         while (!isSelf && TrySendAppend(answer.From, progress, evenIfEmpty: false))
         {
-            // There may be room for several now.
+            // The in-flight window may now have room for several messages.
         }
 
         if (answer.From == LeadTransferee && progress.Match == Log.LastIndex)
@@ -116,7 +117,7 @@ internal sealed partial class RaftCore
                 progress.BecomeReplicate();
                 break;
             case ProgressState.Snapshot when progress.Match + 1 >= Log.FirstIndex:
-                // Whichever snapshot brought it there, the log serves it from here on.
+                // The follower can now catch up from the log, regardless of which snapshot it installed.
                 progress.BecomeProbe();
                 progress.BecomeReplicate();
                 break;
@@ -152,7 +153,7 @@ internal sealed partial class RaftCore
         }
 
         progress.BecomeProbe();
-        // Delivered: its acknowledgement comes next. Failed: try again after a heartbeat.
+        // After a successful delivery, wait for the acknowledgment. After a failure, retry after the next heartbeat.
         progress.FlowPaused = true;
     }
 }

@@ -2,17 +2,21 @@ using Coordinator.Raft.Membership;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>Changes of membership (Raft §6; thesis §4): one at a time, in effect when applied.</summary>
+/// <summary>
+/// Membership changes (Raft §6; thesis §4). Only one change is pending at a time, and it takes effect when it is
+/// applied.
+/// </summary>
 internal sealed partial class RaftCore
 {
-    // At or after the latest membership change that may be in the log and not applied. No other may be proposed until
-    // that is applied: two under way could have quorums that don't meet.
+    // An index at or after the latest membership change that may be in the log but is not yet applied. No other change
+    // can be proposed until this index is applied, because two concurrent changes could produce quorums that do not
+    // overlap.
     private long _pendingConfIndex;
 
     public ConfState ApplyConfChange(ConfChangeV2 change)
     {
-        // A snapshot that waits to be written has brought a later configuration along: an entry that was handed out
-        // before it came, and is applied only now, is part of that already.
+        // A pending snapshot has already installed a later configuration. That configuration includes any change that
+        // was handed out before the snapshot arrived and is applied only now.
         if (Log.Unstable.Snapshot is null)
         {
             SwitchTo(new MembershipChanger(_tracker, Log.LastIndex).Apply(change));
@@ -21,15 +25,16 @@ internal sealed partial class RaftCore
         return _tracker.Configuration.ToConfState();
     }
 
-    /// <summary>
-    /// A change may enter the log: checked against the configuration in effect, which may not be the one that it will
-    /// meet; so this is best effort, and with validation disabled the caller's own business.
-    /// </summary>
+    /// <summary>Returns whether a membership change can be appended to the log.</summary>
+    /// <remarks>
+    /// This check is best effort, because it uses the current configuration, which can differ from the configuration
+    /// when the change is applied. If validation is disabled, the caller is responsible for the check.
+    /// </remarks>
     private bool AdmitsConfChange(in Entry entry)
     {
         if (!ConfChangeV2.TryDecode(entry.Data, out ConfChangeV2? change))
         {
-            _trace?.Invoke($"{Id} refuses a membership change of {entry.Data.Length} bytes that isn't one");
+            _trace?.Invoke($"{Id} rejects a malformed membership change of {entry.Data.Length} bytes");
             return false;
         }
 
@@ -39,8 +44,8 @@ internal sealed partial class RaftCore
         if ((pending || !fits) && !_options.DisableConfChangeValidation)
         {
             _trace?.Invoke(
-                $"{Id} refuses a membership change at {_tracker.Configuration}: "
-                + (pending ? $"one up to {_pendingConfIndex} may be pending" : "not from this configuration"));
+                $"{Id} rejects a membership change at {_tracker.Configuration}: "
+                + (pending ? $"a change at or before index {_pendingConfIndex} may be pending" : "the change is not valid for this configuration"));
             return false;
         }
 
@@ -52,8 +57,8 @@ internal sealed partial class RaftCore
     {
         if (_tracker.Configuration.AutoLeave && Log.Applied >= _pendingConfIndex && State == RaftState.Leader)
         {
-            // The empty change has no size, so that no limit refuses it; a transfer under way does. Then this is tried
-            // again when that is over, and with each entry applied, by this leader or by the next.
+            // The empty change has a size of zero, so no size limit rejects it, but a leadership transfer does. In that
+            // case, this leader or the next one retries when the transfer ends and after each applied entry.
             Propose(EntryType.ConfChangeV2, data: default);
         }
     }
@@ -63,7 +68,7 @@ internal sealed partial class RaftCore
         if (outcome is not MembershipOutcome.Changed changed)
         {
             throw new RaftInvariantException(
-                $"{Id} can't apply a membership change to {_tracker.Configuration}: {outcome}");
+                $"{Id} cannot apply a membership change to {_tracker.Configuration}: {outcome}");
         }
 
         _tracker.Switch(changed.Configuration, changed.Peers);
@@ -87,14 +92,14 @@ internal sealed partial class RaftCore
     {
         if (TryCommit())
         {
-            // The new quorum has more in common than the old one had.
+            // The new quorum has committed more entries than the old quorum.
             BroadcastAppend();
         }
         else
         {
             for (int i = 0; i < _tracker.Peers.Count; i++)
             {
-                // Whoever is new needn't wait for the next heartbeat.
+                // Contact new peers now instead of at the next heartbeat.
                 if (_tracker.Peers.IdAt(i) != Id)
                 {
                     TrySendAppend(_tracker.Peers.IdAt(i), _tracker.Peers.At(i), evenIfEmpty: false);
@@ -102,7 +107,7 @@ internal sealed partial class RaftCore
             }
         }
 
-        // Reads wait for an answer to a heartbeat, and nobody is left to send one.
+        // Pending reads wait for heartbeat responses, but no other peer is left to send one.
         if (_tracker.Peers.Count == 1)
         {
             AnswerConfirmedReads();

@@ -2,7 +2,9 @@ using Coordinator.Raft.Log;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>How entries get into the log: a leader appends them, a follower may send them on (Raft §5.3, §8).</summary>
+/// <summary>
+/// Proposal handling. A leader appends proposals to its log, and a follower can forward them (Raft §5.3, §8).
+/// </summary>
 internal sealed partial class RaftCore
 {
     public long UncommittedRoom => _uncommitted.Room;
@@ -98,7 +100,7 @@ internal sealed partial class RaftCore
             }
             else
             {
-                // A refused change keeps its place in the log, so that the caller's indexes hold, and does nothing.
+                // A rejected change becomes an empty entry, so that the indexes that the caller expects stay valid.
                 AppendOwn(EntryType.Normal, data: default, entry.Stamp);
             }
         }
@@ -112,7 +114,8 @@ internal sealed partial class RaftCore
         Log.AppendOwn(new Entry(Term, Log.LastIndex + 1, type, data, stamp));
 
     /// <summary>
-    /// The leader counts for a quorum too, but only once its own write is durable: this comes back then.
+    /// Queues the leader's acknowledgment to itself. It is delivered when the local write is durable, and only then
+    /// does the leader count toward the quorum.
     /// </summary>
     private void AcknowledgeOwnAppend() => SendAppendAnswer(Id, Log.LastIndex);
 }

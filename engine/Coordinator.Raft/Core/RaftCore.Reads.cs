@@ -1,15 +1,16 @@
 namespace Coordinator.Raft.Core;
 
-/// <summary>
-/// Linearizable reads without an entry in the log (Raft §8; thesis §6.4). Invariant: no read is answered before this
-/// leader has committed an entry of its own term, since until then its commit index may lie behind what was answered.
-/// </summary>
+/// <summary>Linearizable reads that do not write to the log (Raft §8; thesis §6.4).</summary>
+/// <remarks>
+/// A leader serves no read until it has committed an entry of its own term. Until then, its commit index can be behind
+/// results that clients have already received.
+/// </remarks>
 internal sealed partial class RaftCore
 {
     private readonly ReadQueue _reads = new();
     private readonly List<Message> _readsBeforeFirstCommit = [];
 
-    /// <summary>Answers for this peer's own requests, until they are taken.</summary>
+    /// <summary>The results of this peer's own read requests that the caller has not taken yet.</summary>
     public List<ReadState> ReadStates { get; private set; } = [];
 
     public List<ReadState> TakeReadStates()

@@ -3,10 +3,12 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>What a leader sends: entries, snapshots, heartbeats; and what it commits (Raft §5.3, §5.4.2, §7).</summary>
+/// <summary>
+/// The leader's sending of entries, snapshots and heartbeats, and its commit rule (Raft §5.3, §5.4.2, §7).
+/// </summary>
 internal sealed partial class RaftCore
 {
-    /// <summary>Commits what is on a quorum, if it is of the own term.</summary>
+    /// <summary>Commits the highest index that a quorum has stored, if that entry is from the current term.</summary>
     private bool TryCommit() => Log.TryCommit(new LogPosition(_tracker.Committed(), Term));
 
     private void BroadcastAppend()
@@ -23,8 +25,9 @@ internal sealed partial class RaftCore
     private void SendAppend(PeerId to, Progress progress) => TrySendAppend(to, progress, evenIfEmpty: true);
 
     /// <summary>
-    /// One append with as many entries as fit, or a snapshot if they are gone. An empty one still tells the commit
-    /// index, and finds out where a follower is. False if nothing was sent.
+    /// Sends one append with as many entries as fit, or a snapshot if the entries were compacted. An empty append still
+    /// carries the commit index and probes the follower's position. Returns <see langword="false"/> if nothing was
+    /// sent.
     /// </summary>
     private bool TrySendAppend(PeerId to, Progress progress, bool evenIfEmpty)
     {
@@ -41,7 +44,8 @@ internal sealed partial class RaftCore
 
         EntrySlice entries = EntrySlice.Empty;
         bool mayCarryEntries = progress.State != ProgressState.Replicate || !progress.Inflights.IsFull;
-        // With everything in flight lost, only an empty append brings the follower back: its rejection frees them.
+        // If the window is full and all in-flight messages were lost, only an empty append can recover. Its rejection
+        // clears the window.
         bool available = !mayCarryEntries
             || Log.TryGetEntries(progress.Next, _options.MaxMessageBytes, out entries);
         if (entries.IsEmpty && !evenIfEmpty)
@@ -71,7 +75,7 @@ internal sealed partial class RaftCore
 
     private bool TrySendSnapshot(PeerId to, Progress progress)
     {
-        // A snapshot is large, and would be lost on a peer that doesn't answer, or isn't a member in it.
+        // A snapshot is large, so do not send it to a peer that is unresponsive or is not a member in that snapshot.
         if (!progress.RecentActive || Log.Snapshot() is not { } snapshot || !snapshot.ConfState.Contains(to))
         {
             return false;
@@ -97,7 +101,7 @@ internal sealed partial class RaftCore
 
     private void SendHeartbeat(PeerId to, Progress progress, ReadOnlyMemory<byte> context)
     {
-        // Never beyond what is known to match: the follower may hold other entries there.
+        // Never send a commit index beyond the match index, because the follower may have different entries there.
         long commit = Math.Min(progress.Match, Log.Committed);
         Send(new Message
         {

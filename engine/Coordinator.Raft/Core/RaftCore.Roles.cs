@@ -2,7 +2,7 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>Changes of role (Raft figure 4).</summary>
+/// <summary>Role transitions (Raft figure 4).</summary>
 internal sealed partial class RaftCore
 {
     private void BecomeFollower(Term term, PeerId leader)
@@ -15,8 +15,8 @@ internal sealed partial class RaftCore
 
     private void BecomePreCandidate()
     {
-        Invariant.Require(State != RaftState.Leader, $"{Id} leads at term {Term} and can't become a pre-candidate");
-        // Term and vote stay: nothing is promised yet.
+        Invariant.Require(State != RaftState.Leader, $"{Id} is the leader at term {Term} and cannot become a pre-candidate");
+        // The term and the vote do not change, because a pre-vote makes no promise.
         _tracker.ResetVotes();
         Leader = PeerId.None;
         State = RaftState.PreCandidate;
@@ -25,7 +25,7 @@ internal sealed partial class RaftCore
 
     private void BecomeCandidate()
     {
-        Invariant.Require(State != RaftState.Leader, $"{Id} leads at term {Term} and can't become a candidate");
+        Invariant.Require(State != RaftState.Leader, $"{Id} is the leader at term {Term} and cannot become a candidate");
         Reset(Term.Next);
         Vote = Id;
         State = RaftState.Candidate;
@@ -34,24 +34,26 @@ internal sealed partial class RaftCore
 
     private void BecomeLeader()
     {
-        Invariant.Require(State == RaftState.Candidate, $"{Id} is {State} at term {Term} and can't become the leader");
+        Invariant.Require(State == RaftState.Candidate, $"{Id} is {State} at term {Term} and cannot become the leader");
         Reset(Term);
         Leader = Id;
         State = RaftState.Leader;
         Progress own = _tracker.Peers.Find(Id)!;
         own.BecomeReplicate();
         own.RecentActive = true;
-        // There may be a membership change in the tail; looking for it could take long, waiting for all of it doesn't.
+        // The log tail may contain a membership change. Waiting until the whole tail is applied is cheaper than
+        // scanning it.
         _pendingConfIndex = Log.LastIndex;
-        _trace?.Invoke($"{Id} leads at term {Term}");
-        // An entry of its own term lets it commit those of earlier ones (Raft §5.4.2) and know the commit index (§8).
+        _trace?.Invoke($"{Id} is the leader at term {Term}");
+        // An entry of its own term lets the leader commit entries of earlier terms (Raft §5.4.2) and learn the commit
+        // index (§8).
         AppendOwn(EntryType.Normal, data: default, stamp: 0);
         AcknowledgeOwnAppend();
     }
 
     private void Reset(Term term)
     {
-        Invariant.Require(term >= Term, $"{Id} would go back from term {Term} to {term}");
+        Invariant.Require(term >= Term, $"{Id} cannot lower its term from {Term} to {term}");
         if (Term != term)
         {
             Term = term;

@@ -1,13 +1,13 @@
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// Every message goes through here: first its term is judged, then it is given to the role (Raft §5.1).
+/// The entry point for all messages. It checks the message's term and then dispatches by role (Raft §5.1).
 /// </summary>
 internal sealed partial class RaftCore
 {
     public StepResult Step(Message message)
     {
-        // Term zero: a message of this peer to itself, or one that isn't bound to a term.
+        // A zero term marks a local message or a message that is not tied to a term.
         if (message.Term != Term.Zero && message.Term != Term)
         {
             if (message.Term < Term)
@@ -64,14 +64,16 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>False: the message is ignored.</summary>
+    /// <summary>
+    /// Handles a message with a higher term. Returns <see langword="false"/> if the message must be ignored.
+    /// </summary>
     private bool TakeHigherTerm(Message message)
     {
         if (message.Type is (MessageType.Vote or MessageType.PreVote) && !IsTransfer(message) && HoldsLease)
         {
-            // Leader stickiness (Raft §6): whoever hears a leader doesn't help to depose it, or a peer that was
-            // removed or cut off could disturb the group again and again.
-            _trace?.Invoke($"{Id} ignores {message.Type} of {message.From} at {message.Term}: {Leader} leads");
+            // Leader stickiness (Raft §6): a peer that recently heard from a leader does not help to depose it.
+            // Otherwise, a removed or partitioned peer could disrupt the group repeatedly.
+            _trace?.Invoke($"{Id} ignores {message.Type} from {message.From} at term {message.Term}: {Leader} is the leader");
             return false;
         }
 
@@ -90,19 +92,20 @@ internal sealed partial class RaftCore
     {
         if ((_options.CheckQuorum || _options.PreVote) && message.Type is (MessageType.Heartbeat or MessageType.App))
         {
-            // Either an old message, or this peer raised its term while cut off, and votes can't spread that term
-            // (lease, pre-vote): the answer does, and so frees this peer.
+            // Either the message is stale, or this peer raised its term while it was partitioned. With leases or
+            // pre-vote, vote requests cannot spread that term. This response spreads it, which lets the peer rejoin the
+            // group.
             Send(new Message { Type = MessageType.AppResp, To = message.From, From = Id, Term = Term });
         }
         else if (message.Type == MessageType.PreVote)
         {
-            // A candidate with a shorter log may sit at a lower term for ever if nobody tells it ours.
+            // Without this response, a candidate with a shorter log could stay at a lower term forever.
             Reject(message, MessageType.PreVoteResp);
         }
         else if (message.Type == MessageType.StorageAppendResp && message.Snapshot is { } snapshot)
         {
-            // Its entries may have been replaced in a later term and aren't taken as written; a snapshot holds only
-            // what is committed, and is valid in every term.
+            // The entries may have been replaced in a later term, so they are not marked as stable. A snapshot contains
+            // only committed state and is valid in every term.
             SnapshotWritten(snapshot);
         }
     }

@@ -2,7 +2,7 @@ using Coordinator.Raft.Log;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>What the own storage and the own state machine have done.</summary>
+/// <summary>Handles completion messages from the local storage and the local state machine.</summary>
 internal sealed partial class RaftCore
 {
     private void EntriesWritten(Message answer)

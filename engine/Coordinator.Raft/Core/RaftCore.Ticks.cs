@@ -1,6 +1,6 @@
 namespace Coordinator.Raft.Core;
 
-/// <summary>Time, in ticks.</summary>
+/// <summary>Timers, measured in ticks.</summary>
 internal sealed partial class RaftCore
 {
     private int _heartbeatElapsed;
@@ -18,12 +18,13 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Time went by in which nobody was to say anything: it proves nothing, neither that the leader is gone nor that a
-    /// quorum is there.
+    /// Resumes after an idle period in which no peer was expected to send messages. That period is evidence neither of
+    /// a failed leader nor of an active quorum.
     /// </summary>
     public void Wake()
     {
-        // What was heard before may be long ago: another leader may exist that this one has to hear of (Raft §6).
+        // Earlier responses may be very old. Another leader may have been elected since, and this leader must find out
+        // (Raft §6).
         ForgetAnswers();
         _heartbeatElapsed = _options.HeartbeatTicks;
         _election.Restart();
@@ -51,7 +52,7 @@ internal sealed partial class RaftCore
                 CheckQuorum();
             }
 
-            // A transfer that takes longer has failed: go on leading (thesis §3.10).
+            // A transfer that takes longer than an election timeout has failed, so remain the leader (thesis §3.10).
             LeadTransferee = PeerId.None;
             LeaveJointIfDue();
         }
@@ -63,12 +64,15 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>A leader that no quorum answers can't serve; stepping down frees its clients (Raft §6).</summary>
+    /// <summary>
+    /// Steps down if no quorum has responded. Such a leader cannot serve requests, and stepping down lets its clients
+    /// move to another peer (Raft §6).
+    /// </summary>
     private void CheckQuorum()
     {
         if (!_tracker.QuorumActive())
         {
-            _trace?.Invoke($"{Id} steps down at term {Term}: no quorum has answered for {_election.Timeout} ticks");
+            _trace?.Invoke($"{Id} steps down at term {Term}: no quorum has responded for {_election.Timeout} ticks");
             BecomeFollower(Term, PeerId.None);
         }
 

@@ -3,12 +3,14 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// Handing leadership over (thesis §3.10): the successor catches up, then is told to campaign at once. Meanwhile no
-/// proposal is taken; after an election time-out the leader goes on.
+/// Leadership transfer (thesis §3.10). The leader brings the successor up to date and then instructs it to campaign
+/// immediately. The leader accepts no proposals in the meantime, and aborts the transfer after an election timeout.
 /// </summary>
 internal sealed partial class RaftCore
 {
-    /// <summary>Who leadership is being handed to; none: nobody.</summary>
+    /// <summary>
+    /// The target of the current leadership transfer, or <see cref="PeerId.None"/> if no transfer is in progress.
+    /// </summary>
     public PeerId LeadTransferee { get; private set; }
 
     private void HandleTransfer(PeerId transferee, Progress progress)
@@ -18,14 +20,14 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // Another wish replaces the one under way; one for this peer itself ends it.
+        // A new request replaces the current transfer. A request that names this peer cancels it.
         LeadTransferee = PeerId.None;
         if (transferee == Id)
         {
             return;
         }
 
-        _trace?.Invoke($"{Id} hands leadership at term {Term} to {transferee}");
+        _trace?.Invoke($"{Id} transfers leadership at term {Term} to {transferee}");
         _election.Restart();
         LeadTransferee = transferee;
         if (progress.Match == Log.LastIndex)

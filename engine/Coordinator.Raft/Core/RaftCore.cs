@@ -5,9 +5,12 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// The Raft state machine of one peer: term, vote, role, log and configuration, and how each message changes them.
-/// One file for each idea. Invariant: term, commit index and applied index never go back; at most one vote a term.
+/// The Raft state machine of one peer, which holds the term, vote, role, log and configuration. Each partial file
+/// covers one part of the protocol.
 /// </summary>
+/// <remarks>
+/// The term, commit index and applied index never decrease, and the peer votes at most once per term.
+/// </remarks>
 internal sealed partial class RaftCore
 {
     private readonly RaftOptions _options;
@@ -68,7 +71,7 @@ internal sealed partial class RaftCore
 
     public HardState HardState => new(Term, Vote, Log.Committed);
 
-    /// <summary>An entry of the present term is committed. Its term can't be zero on a leader.</summary>
+    /// <summary>Whether an entry of the current term is committed. A leader's term is never zero.</summary>
     public bool CommittedInCurrentTerm => Log.TryGetTerm(Log.Committed, out Term term) && term == Term;
 
     public ElectionTimer ElectionTimer => _election;
@@ -93,10 +96,12 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    /// <summary>A peer of the configuration, voter or learner.</summary>
+    /// <summary>Returns whether a peer is a voter or learner in the configuration.</summary>
     public bool Tracks(PeerId id) => _tracker.Peers.Contains(id);
 
-    /// <summary>By ascending id; of use on a leader alone.</summary>
+    /// <summary>
+    /// Returns the replication progress of all peers, ordered by ID. The result is meaningful only on a leader.
+    /// </summary>
     public IReadOnlyList<PeerProgress> DescribeProgress()
     {
         PeerProgress[] progress = new PeerProgress[_tracker.Peers.Count];
@@ -129,9 +134,9 @@ internal sealed partial class RaftCore
 
         Invariant.Require(
             state.Commit >= Log.Committed && state.Commit <= Log.LastIndex,
-            $"{Id} stored commit {state.Commit}, which is not in [{Log.Committed}, {Log.LastIndex}]");
+            $"{Id} stored the commit index {state.Commit}, which is outside [{Log.Committed}, {Log.LastIndex}]");
         Invariant.Require(
-            state.Term >= Log.Last.Term, $"{Id} stored term {state.Term}, which is before its last entry, {Log.Last}");
+            state.Term >= Log.Last.Term, $"{Id} stored term {state.Term}, which is lower than the term of its last entry, {Log.Last}");
         Log.CommitTo(state.Commit);
         Term = state.Term;
         Vote = state.Vote;

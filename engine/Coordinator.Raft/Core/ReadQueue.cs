@@ -4,10 +4,13 @@ using Coordinator.Raft.Quorum;
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// Read requests that wait until a quorum has confirmed that this leader led when they came (thesis §6.4). Each has a
-/// position in the queue; a heartbeat carries the last position, and its answer confirms all up to that.
-/// Invariant: positions up to _confirmed have been answered; _waiting[0] is at position _confirmed + 1.
+/// Holds read requests until a quorum confirms that this peer was the leader when they arrived (thesis §6.4).
 /// </summary>
+/// <remarks>
+/// Each request has a position in the queue. A heartbeat carries the last position, and its response confirms all
+/// requests up to that position. Requests up to <c>_confirmed</c> have been served, and <c>_waiting[0]</c> is at
+/// position <c>_confirmed + 1</c>.
+/// </remarks>
 internal sealed class ReadQueue
 {
     private readonly Dictionary<PeerId, long> _acknowledged = [];
@@ -18,10 +21,15 @@ internal sealed class ReadQueue
 
     private long LastPosition => _confirmed + _waiting.Count;
 
-    /// <summary>A request came at a commit index, below which the read must not fall.</summary>
+    /// <summary>
+    /// Adds a request with the commit index at its arrival. The read must reflect at least that index.
+    /// </summary>
     public void Add(Message request, long commitIndex) => _waiting.Add((request, commitIndex));
 
-    /// <summary>What a heartbeat must carry so that its answers confirm all that waits; empty: nothing waits.</summary>
+    /// <summary>
+    /// Returns the context that a heartbeat must carry for its responses to confirm all waiting requests. The context
+    /// is empty if no request is waiting.
+    /// </summary>
     public ReadOnlyMemory<byte> HeartbeatContext()
     {
         if (_waiting.Count == 0)
@@ -45,7 +53,7 @@ internal sealed class ReadQueue
         }
     }
 
-    /// <summary>Takes out the requests that a quorum has confirmed, oldest first.</summary>
+    /// <summary>Removes and returns the requests that a quorum has confirmed, oldest first.</summary>
     public IReadOnlyList<(Message Request, long Index)> TakeConfirmed(JointConfig voters)
     {
         if (_waiting.Count == 0)

@@ -1,21 +1,22 @@
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// The payload bytes of a leader's uncommitted entries, kept under a limit. May be too small after a change of
-/// leaders, never too large.
+/// Tracks and limits the payload size of a leader's uncommitted entries. After a leader change, the count can be too
+/// low, but never too high.
 /// </summary>
 internal sealed class UncommittedSize(long maxBytes)
 {
     private long _bytes;
 
-    /// <summary>Below 0: there is more than the limit.</summary>
+    /// <summary>The number of bytes that still fit. The value is negative if the limit is exceeded.</summary>
     public long Room => maxBytes - _bytes;
 
     /// <summary>
-    /// False if the bytes don't fit. A single proposal of any size fits an empty tail; entries without payload always
-    /// fit, for a new leader's first entry and for leaving a joint configuration.
+    /// Adds bytes to the count, or returns <see langword="false"/> if they do not fit. A proposal of any size fits if
+    /// no bytes are uncommitted. Entries without a payload always fit, so a new leader can append its first entry and
+    /// can leave a joint configuration.
     /// </summary>
-    /// <param name="reserve">So far beyond the limit.</param>
+    /// <param name="reserve">The number of bytes by which the limit can be exceeded.</param>
     public bool TryAdd(long bytes, long reserve = 0)
     {
         if (_bytes > 0 && bytes > 0 && bytes - reserve > Room)

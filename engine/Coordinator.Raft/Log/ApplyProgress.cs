@@ -1,26 +1,31 @@
 namespace Coordinator.Raft.Log;
 
 /// <summary>
-/// How far committed entries have been handed out, and applied, and how many bytes lie between.
-/// Invariant: Applied &lt;= Applying; no more is handed out while Paused.
+/// Tracks which committed entries have been handed to the application, which have been applied, and the size of the
+/// entries in between.
 /// </summary>
+/// <remarks>
+/// <see cref="Applied"/> never exceeds <see cref="Applying"/>. No entries are handed out while <see cref="Paused"/> is
+/// <see langword="true"/>.
+/// </remarks>
 internal sealed class ApplyProgress(long applied, long maxBytes)
 {
     private long _bytes;
 
-    /// <summary>The application has applied up to here.</summary>
+    /// <summary>The last index that the application has applied.</summary>
     public long Applied { get; private set; } = applied;
 
-    /// <summary>Handed out up to here.</summary>
+    /// <summary>The last index that was handed to the application.</summary>
     public long Applying { get; private set; } = applied;
 
     public bool Paused { get; private set; }
 
-    /// <summary>How many bytes may be handed out next.</summary>
+    /// <summary>The number of bytes that can be handed out next.</summary>
     public long Room => maxBytes - _bytes;
 
     /// <summary>
-    /// Entries were handed out; <paramref name="appliable"/> is how far it would have gone without a limit.
+    /// Records that entries were handed out. <paramref name="appliable"/> is the last index that could have been handed
+    /// out without the size limit.
     /// </summary>
     public void Started(EntrySlice entries, long appliable)
     {

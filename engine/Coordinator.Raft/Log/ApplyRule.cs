@@ -1,14 +1,17 @@
 namespace Coordinator.Raft.Log;
 
-/// <summary>Which committed entries may be handed out for applying.</summary>
+/// <summary>Specifies which committed entries can be handed to the application.</summary>
 internal enum ApplyRule : byte
 {
-    /// <summary>All committed entries: the application writes first and applies then.</summary>
+    /// <summary>All committed entries. The application persists entries before it applies them.</summary>
     WhenCommitted,
 
-    /// <summary>The committed entries that the own storage holds.</summary>
+    /// <summary>Only committed entries that are in local storage.</summary>
     WhenStable,
 
-    /// <summary>All committed entries, but from the first membership change on only those that the own storage holds.</summary>
+    /// <summary>
+    /// All committed entries, except that a membership change and the entries after it wait until that change is in
+    /// local storage.
+    /// </summary>
     MembershipWhenStable,
 }

@@ -1,25 +1,26 @@
 namespace Coordinator.Raft.Log;
 
-/// <summary>
-/// Consecutive entries, added at the end, dropped at either end. Kept in chunks aligned to the log index, in a ring of
-/// chunks, so that adding and dropping copy no entries, and a slice within a chunk is a window on it.
-/// Invariant: a slot that a slice may show is never written again; a shortened chunk is copied before it grows anew.
-/// </summary>
+/// <summary>A sequence of consecutive entries that grows at the end and can shrink at either end.</summary>
+/// <remarks>
+/// Entries are stored in a ring of chunks that are aligned to the log index. Appending and dropping therefore copy no
+/// entries, and a slice within one chunk is a view of that chunk. A slot that a slice may reference is never
+/// overwritten, so a truncated chunk is copied before it grows again.
+/// </remarks>
 internal sealed class EntryRing
 {
     private const int ChunkShift = 8;
     private const int ChunkSize = 1 << ChunkShift;
     private const int SlotMask = ChunkSize - 1;
 
-    // The chunk that holds index i is at (i >> ChunkShift) & (length - 1); the length is a power of two.
+    // Index i is in the chunk at (i >> ChunkShift) & (length - 1). The length is a power of two.
     private Entry[]?[] _chunks = new Entry[]?[4];
 
     public EntryRing(long nextIndex) => Reset(nextIndex);
 
-    /// <summary>The first index held, or the next to be added.</summary>
+    /// <summary>The index of the first entry, or of the next entry to append if the ring is empty.</summary>
     public long First { get; private set; }
 
-    /// <summary>The last index held; First - 1 when empty.</summary>
+    /// <summary>The index of the last entry, or First - 1 if the ring is empty.</summary>
     public long Last { get; private set; }
 
     public int Count => (int)(Last - First + 1);
@@ -48,7 +49,7 @@ internal sealed class EntryRing
         }
     }
 
-    /// <summary>Forgets everything and goes on at an index.</summary>
+    /// <summary>Removes all entries and sets the index of the next entry.</summary>
     public void Reset(long nextIndex)
     {
         Array.Clear(_chunks);
@@ -56,7 +57,7 @@ internal sealed class EntryRing
         Last = nextIndex - 1;
     }
 
-    /// <summary>Drops all entries up to and with an index.</summary>
+    /// <summary>Drops all entries up to and including an index.</summary>
     public void DropThrough(long index)
     {
         Invariant.Require(index >= First - 1 && index <= Last, $"drop through {index} is not in [{First}, {Last}]");
@@ -69,7 +70,7 @@ internal sealed class EntryRing
         First = index + 1;
     }
 
-    /// <summary>Drops all entries from an index on.</summary>
+    /// <summary>Drops all entries at and after an index.</summary>
     public void TruncateFrom(long index)
     {
         Invariant.Require(index >= First && index <= Last + 1, $"truncation from {index} is not in [{First}, {Last}]");
@@ -83,7 +84,10 @@ internal sealed class EntryRing
         Last = index - 1;
     }
 
-    /// <summary>The entries in [lo, hi), cut to <paramref name="maxBytes"/> encoded, but at least one.</summary>
+    /// <summary>
+    /// Returns the entries in [lo, hi), limited to an encoded size of <paramref name="maxBytes"/> but at least one
+    /// entry.
+    /// </summary>
     public EntrySlice Slice(long lo, long hi, long maxBytes)
     {
         Invariant.Require(

@@ -2,11 +2,12 @@ using System.Numerics;
 
 namespace Coordinator.Raft.Log;
 
-/// <summary>
-/// How large entries count for the limits: their payload alone, or encoded. The encoding counted is etcd's protobuf
-/// (a tag and a variable-length number for type, term and index, a length before the data), so that limits cut where
-/// etcd cuts; a stamp adds a tag and 8 bytes.
-/// </summary>
+/// <summary>Computes the size of entries for size limits, either as payload only or as encoded size.</summary>
+/// <remarks>
+/// The encoded size matches etcd's Protobuf encoding, so that limits take effect at the same entry as in etcd. It
+/// counts a tag and a varint for each of type, term and index, and a length before the data. A timestamp adds a tag and
+/// 8 bytes.
+/// </remarks>
 internal static class EntrySize
 {
     public static long Encoded(in Entry entry) =>

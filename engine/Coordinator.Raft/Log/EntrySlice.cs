@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Raft;
 
 /// <summary>
-/// A run of consecutive log entries, a window on a shared array. Costs no allocation to cut and hand on.
-/// Invariant: the elements it shows never change, whatever happens to the log afterwards.
+/// A read-only view of consecutive log entries in a shared array. Slicing and passing it do not allocate. Its elements
+/// never change, regardless of later changes to the log.
 /// </summary>
 [CollectionBuilder(typeof(EntrySliceBuilder), nameof(EntrySliceBuilder.Create))]
 public readonly struct EntrySlice : IReadOnlyList<Entry>, IEquatable<EntrySlice>
@@ -13,7 +13,9 @@ public readonly struct EntrySlice : IReadOnlyList<Entry>, IEquatable<EntrySlice>
     private readonly Entry[]? _array;
     private readonly int _offset;
 
-    /// <summary>A window on <paramref name="array"/>, whose elements in it must not change any more.</summary>
+    /// <summary>
+    /// Creates a view of <paramref name="array"/>. The elements in the range must not be modified afterward.
+    /// </summary>
     public EntrySlice(Entry[] array, int offset, int count)
     {
         ArgumentNullException.ThrowIfNull(array);
@@ -37,7 +39,7 @@ public readonly struct EntrySlice : IReadOnlyList<Entry>, IEquatable<EntrySlice>
 
     Entry IReadOnlyList<Entry>.this[int index] => Span[index];
 
-    /// <summary>The last entry; there must be one.</summary>
+    /// <summary>The last entry. The slice must not be empty.</summary>
     public ref readonly Entry Last => ref Span[Count - 1];
 
     public EntrySlice Slice(int start, int length)
@@ -56,7 +58,9 @@ public readonly struct EntrySlice : IReadOnlyList<Entry>, IEquatable<EntrySlice>
 
     IEnumerator IEnumerable.GetEnumerator() => ((IEnumerable<Entry>)this).GetEnumerator();
 
-    /// <summary>The same window on the same array, which implies the same entries.</summary>
+    /// <summary>
+    /// Returns whether both slices are views of the same range of the same array, which implies equal entries.
+    /// </summary>
     public bool Equals(EntrySlice other) =>
         Count == other.Count && (Count == 0 || (ReferenceEquals(_array, other._array) && _offset == other._offset));
 
@@ -72,7 +76,7 @@ public readonly struct EntrySlice : IReadOnlyList<Entry>, IEquatable<EntrySlice>
     public static implicit operator ReadOnlySpan<Entry>(EntrySlice slice) => slice.Span;
 }
 
-/// <summary>Makes an <see cref="EntrySlice"/> of a collection expression.</summary>
+/// <summary>Creates an <see cref="EntrySlice"/> from a collection expression.</summary>
 public static class EntrySliceBuilder
 {
     public static EntrySlice Create(ReadOnlySpan<Entry> entries) =>

@@ -1,10 +1,11 @@
 namespace Coordinator.Raft.Log;
 
-/// <summary>Handing committed entries out, and hearing that they are applied.</summary>
+/// <summary>Hands committed entries to the application and records when they are applied.</summary>
 internal sealed partial class RaftLog
 {
     /// <summary>
-    /// There are committed entries to hand out; none while a snapshot waits, which must be applied first.
+    /// Whether committed entries are ready to be applied. The value is <see langword="false"/> while a snapshot is
+    /// pending, because the snapshot must be applied first.
     /// </summary>
     public bool HasEntriesToApply =>
         !Apply.Paused && Unstable.Snapshot is null && Apply.Applying < LastAppliable;
@@ -23,11 +24,11 @@ internal sealed partial class RaftLog
             return EntrySlice.Empty;
         }
 
-        Invariant.Require(Apply.Room > 0, $"applying isn't paused, yet {Apply.Room} bytes may be handed out");
+        Invariant.Require(Apply.Room > 0, $"applying is not paused, but only {Apply.Room} bytes can be handed out");
         return Slice(Apply.Applying + 1, LastAppliable + 1, Apply.Room);
     }
 
-    /// <summary>What <see cref="EntriesToApply"/> gave has been handed out.</summary>
+    /// <summary>Records that the result of <see cref="EntriesToApply"/> was handed to the application.</summary>
     public void AcceptApplying(EntrySlice entries)
     {
         if (!entries.IsEmpty)

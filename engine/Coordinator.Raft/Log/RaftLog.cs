@@ -1,9 +1,9 @@
 namespace Coordinator.Raft.Log;
 
-/// <summary>
-/// A peer's log: what storage holds, followed by what it doesn't hold yet.
-/// Invariant: Applied &lt;= Applying &lt;= Committed &lt;= LastIndex, and the first three never go back.
-/// </summary>
+/// <summary>A peer's log, which consists of the stored entries followed by the unstable entries.</summary>
+/// <remarks>
+/// Applied &lt;= Applying &lt;= Committed &lt;= LastIndex always holds, and the first three never decrease.
+/// </remarks>
 internal sealed partial class RaftLog
 {
     private readonly IRaftStorage _storage;
@@ -14,7 +14,7 @@ internal sealed partial class RaftLog
         _storage = storage;
         _applyRule = applyRule;
         Unstable = new UnstableLog(storage.LastIndex + 1);
-        // What has been compacted was applied.
+        // Compacted entries have already been committed and applied.
         Committed = storage.FirstIndex - 1;
         Apply = new ApplyProgress(Committed, maxApplyingBytes);
     }
@@ -23,7 +23,7 @@ internal sealed partial class RaftLog
 
     public ApplyProgress Apply { get; }
 
-    /// <summary>The highest index known to be on a quorum (Raft §5.3).</summary>
+    /// <summary>The highest index that is known to be stored on a quorum (Raft §5.3).</summary>
     public long Committed { get; private set; }
 
     public long Applied => Apply.Applied;
@@ -44,7 +44,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Known in [FirstIndex - 1, LastIndex]: what precedes the first entry still serves to match logs.
+    /// Gets the term of an index in [FirstIndex - 1, LastIndex]. The term before the first entry is retained for log
+    /// matching.
     /// </summary>
     public bool TryGetTerm(long index, out Term term)
     {
@@ -67,8 +68,9 @@ internal sealed partial class RaftLog
         TryGetTerm(position.Index, out Term term) && term == position.Term;
 
     /// <summary>
-    /// AppendEntries (Raft §5.3): false if the log doesn't hold <paramref name="previous"/>. An entry that conflicts
-    /// takes everything after it away; entries that are there already are left alone, since the message may be old.
+    /// Handles AppendEntries (Raft §5.3). Returns <see langword="false"/> if the log does not contain
+    /// <paramref name="previous"/>. A conflicting entry truncates the log from its index. Entries that are already
+    /// present stay unchanged, because the message may be stale.
     /// </summary>
     public bool TryAppend(LogPosition previous, EntrySlice entries, long leaderCommit)
     {
@@ -88,7 +90,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// A leader's own entry, at the end of its log: a leader never overwrites (Leader Append-Only, §5.3).
+    /// Appends a leader's own entry to the end of the log. A leader never overwrites entries (Leader Append-Only,
+    /// §5.3).
     /// </summary>
     public void AppendOwn(in Entry entry) => Unstable.Append(entry);
 
@@ -97,14 +100,14 @@ internal sealed partial class RaftLog
         if (index > Committed)
         {
             Invariant.Require(
-                index <= LastIndex, $"commit {index} is after the last entry {LastIndex}: the log was cut or lost");
+                index <= LastIndex, $"commit index {index} is beyond the last entry {LastIndex}: the log was truncated or lost");
             Committed = index;
         }
     }
 
     /// <summary>
-    /// Commits up to an index if its entry is of the leader's own term; the earlier ones are committed with it.
-    /// Raft §5.4.2: counting replicas of an older term's entry doesn't commit it, a later leader may overwrite it.
+    /// Commits all entries up to a position if the entry at that position is from the leader's term. An entry from an
+    /// earlier term cannot be committed by counting replicas, because a later leader could overwrite it (Raft §5.4.2).
     /// </summary>
     public bool TryCommit(LogPosition position)
     {
@@ -123,12 +126,16 @@ internal sealed partial class RaftLog
         Unstable.Restore(snapshot);
     }
 
-    /// <summary>A snapshot to send: the one on its way to storage, or the stored one.</summary>
+    /// <summary>
+    /// Returns the snapshot to send to a follower: the pending snapshot if there is one, and otherwise the stored
+    /// snapshot.
+    /// </summary>
     public Snapshot? Snapshot() => Unstable.Snapshot ?? _storage.Snapshot();
 
     /// <summary>
-    /// The largest index up to <paramref name="index"/> whose term isn't above <paramref name="term"/>, or isn't known
-    /// here: terms only rise along a log, so logs can't match in between. The term is zero where it isn't known.
+    /// Returns the highest position at or before <paramref name="index"/> whose term is at most <paramref name="term"/>
+    /// or is unknown. Terms never decrease along a log, so the skipped entries cannot match. An unknown term is
+    /// returned as zero.
     /// </summary>
     public LogPosition FindPossibleMatch(long index, Term term)
     {
@@ -148,7 +155,9 @@ internal sealed partial class RaftLog
         return default;
     }
 
-    /// <summary>Entries from an index on; false if they have been compacted.</summary>
+    /// <summary>
+    /// Gets the entries starting at an index. Returns <see langword="false"/> if they have been compacted.
+    /// </summary>
     public bool TryGetEntries(long from, long maxBytes, out EntrySlice entries)
     {
         long last = LastIndex;
@@ -158,7 +167,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Entries in [lo, hi), from storage and from what isn't there yet, cut to a size, but at least one.
+    /// Returns the stored and unstable entries in [lo, hi), limited to <paramref name="maxBytes"/> but at least one
+    /// entry.
     /// </summary>
     public EntrySlice Slice(long lo, long hi, long maxBytes)
     {

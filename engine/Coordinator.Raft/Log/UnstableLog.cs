@@ -1,16 +1,16 @@
 namespace Coordinator.Raft.Log;
 
 /// <summary>
-/// The end of the log that storage doesn't hold yet, and a snapshot on its way there. What has been handed out to be
-/// written is in progress until storage confirms it.
-/// Invariant: First &lt;= NextToWrite &lt;= Last + 1; a snapshot precedes the entries.
+/// The tail of the log that is not yet in storage, and any snapshot that is not yet stored. Data that was handed out
+/// for writing is in progress until storage confirms it.
 /// </summary>
+/// <remarks>First &lt;= NextToWrite &lt;= Last + 1 always holds, and a snapshot precedes the entries.</remarks>
 internal sealed class UnstableLog
 {
     private readonly EntryRing _entries;
     private bool _snapshotInProgress;
 
-    // Of the entries here, where the first membership change is; 0: none.
+    // The index of the first unstable membership change, or 0 if there is none.
     private long _firstConfChange;
 
     public UnstableLog(long nextIndex)
@@ -19,24 +19,26 @@ internal sealed class UnstableLog
         NextToWrite = nextIndex;
     }
 
-    /// <summary>The first index that isn't stable.</summary>
+    /// <summary>The first index that is not stable.</summary>
     public long First => _entries.First;
 
-    /// <summary>The first entry that hasn't been handed out to be written.</summary>
+    /// <summary>The index of the first entry that has not been handed out for writing.</summary>
     public long NextToWrite { get; private set; }
 
     public Snapshot? Snapshot { get; private set; }
 
     public bool HasEntries => _entries.Count > 0;
 
-    /// <summary>The last index known here, or null: storage knows.</summary>
+    /// <summary>
+    /// The index of the last unstable entry or of the pending snapshot, or <see langword="null"/> if there is neither.
+    /// </summary>
     public long? LastIndex => HasEntries ? _entries.Last : Snapshot?.Index;
 
     public bool HasEntriesToWrite => NextToWrite <= _entries.Last;
 
     public Snapshot? SnapshotToWrite => _snapshotInProgress ? null : Snapshot;
 
-    /// <summary>The last index before the first membership change that isn't stable.</summary>
+    /// <summary>The last index before the first unstable membership change.</summary>
     public long LastBeforeConfChange => _firstConfChange == 0 ? long.MaxValue : _firstConfChange - 1;
 
     public EntrySlice EntriesToWrite() => _entries.Slice(NextToWrite, _entries.Last + 1, long.MaxValue);
@@ -56,7 +58,7 @@ internal sealed class UnstableLog
         return isSnapshot;
     }
 
-    /// <summary>Everything here has been handed out to be written.</summary>
+    /// <summary>Records that all unstable entries and the snapshot have been handed out for writing.</summary>
     public void AcceptInProgress()
     {
         NextToWrite = _entries.Last + 1;
@@ -64,8 +66,8 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// Storage holds everything up to an entry. Ignored unless that very entry is here: the log may have been replaced
-    /// while it was written.
+    /// Marks all entries up to a position as stored. The call is ignored unless that exact entry is present, because
+    /// the log may have been replaced during the write.
     /// </summary>
     public void StableTo(LogPosition position)
     {
@@ -109,12 +111,12 @@ internal sealed class UnstableLog
         }
     }
 
-    /// <summary>Makes the log end before an index.</summary>
+    /// <summary>Removes all entries at and after an index.</summary>
     public void TruncateFrom(long index)
     {
         if (index <= _entries.First)
         {
-            // Storage holds entries from here on too; they are replaced when the new ones are written.
+            // Storage may also have entries from this index on. They are replaced when the new entries are written.
             Reset(index);
             return;
         }

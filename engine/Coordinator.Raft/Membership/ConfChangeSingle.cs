@@ -1,6 +1,8 @@
 namespace Coordinator.Raft;
 
-/// <summary>One change of one peer. A change of nobody (<see cref="PeerId.None"/>) is skipped when applied.</summary>
+/// <summary>
+/// A change to one peer's membership. A change for <see cref="PeerId.None"/> is skipped when it is applied.
+/// </summary>
 public readonly record struct ConfChangeSingle(ConfChangeType Type, PeerId Peer)
 {
     public override string ToString() => $"{Type}({Peer})";

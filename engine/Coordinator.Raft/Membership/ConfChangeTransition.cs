@@ -1,14 +1,16 @@
 namespace Coordinator.Raft;
 
-/// <summary>How a set of changes takes effect. The numbers are etcd's.</summary>
+/// <summary>Specifies how a set of membership changes takes effect. The numeric values match etcd's.</summary>
 public enum ConfChangeTransition : byte
 {
-    /// <summary>One change: at once. Several: as <see cref="JointImplicit"/>.</summary>
+    /// <summary>
+    /// A single change takes effect directly. Several changes behave like <see cref="JointImplicit"/>.
+    /// </summary>
     Auto = 0,
 
-    /// <summary>Through a joint configuration, which the leader leaves by itself.</summary>
+    /// <summary>Uses a joint configuration that the leader leaves automatically.</summary>
     JointImplicit = 1,
 
-    /// <summary>Through a joint configuration, which an empty change leaves.</summary>
+    /// <summary>Uses a joint configuration that the application leaves by proposing an empty change.</summary>
     JointExplicit = 2,
 }

@@ -1,15 +1,17 @@
 namespace Coordinator.Raft;
 
-/// <summary>What happens to one peer. The numbers are etcd's.</summary>
+/// <summary>Specifies how a peer's membership changes. The numeric values match etcd's.</summary>
 public enum ConfChangeType : byte
 {
-    /// <summary>It becomes a voter.</summary>
+    /// <summary>The peer becomes a voter.</summary>
     AddNode = 0,
     RemoveNode = 1,
 
-    /// <summary>Its membership stays; the application wants it in the log.</summary>
+    /// <summary>
+    /// The peer's membership does not change. The application uses this to record an update in the log.
+    /// </summary>
     UpdateNode = 2,
 
-    /// <summary>It becomes a learner: it receives the log and doesn't count.</summary>
+    /// <summary>The peer becomes a learner, which receives the log but does not count toward a quorum.</summary>
     AddLearnerNode = 3,
 }

@@ -4,9 +4,11 @@ using System.Diagnostics.CodeAnalysis;
 namespace Coordinator.Raft;
 
 /// <summary>
-/// Any number of changes that take effect together. In the log as <see cref="EntryType.ConfChangeV2"/>.
-/// The empty change leaves a joint configuration; its encoding is no bytes at all, so no size limit can refuse it.
+/// A set of membership changes that take effect together. Its entry type is <see cref="EntryType.ConfChangeV2"/>.
 /// </summary>
+/// <remarks>
+/// The empty change leaves a joint configuration. It is encoded as zero bytes, so no size limit can reject it.
+/// </remarks>
 public sealed record ConfChangeV2
 {
     private const byte Format = 1;
@@ -17,20 +19,21 @@ public sealed record ConfChangeV2
 
     public IReadOnlyList<ConfChangeSingle> Changes { get; init; } = [];
 
-    /// <summary>The application's own, carried and not read.</summary>
+    /// <summary>Application data that Raft replicates but does not read.</summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
-    /// <summary>Leaves a joint configuration.</summary>
+    /// <summary>Whether this change leaves a joint configuration.</summary>
     public bool LeavesJoint => Transition == ConfChangeTransition.Auto && Changes.Count == 0;
 
-    /// <summary>Enters a joint configuration.</summary>
+    /// <summary>Whether this change enters a joint configuration.</summary>
     public bool EntersJoint => Transition != ConfChangeTransition.Auto || Changes.Count > 1;
 
-    /// <summary>The leader leaves the joint configuration by itself.</summary>
+    /// <summary>Whether the leader automatically leaves the joint configuration.</summary>
     public bool AutoLeaves => EntersJoint && Transition != ConfChangeTransition.JointExplicit;
 
     /// <summary>
-    /// Format, transition, count (2 bytes), then type and peer (8 bytes, little-endian) each, then context.
+    /// Encodes the change as the format, the transition, the count (2 bytes), each change's type and peer (8 bytes,
+    /// little-endian), and the context.
     /// </summary>
     public ReadOnlyMemory<byte> Encode()
     {
@@ -55,13 +58,16 @@ public sealed record ConfChangeV2
         return bytes;
     }
 
-    /// <exception cref="FormatException">The bytes aren't what <see cref="Encode"/> wrote.</exception>
+    /// <summary>Decodes a change that <see cref="Encode"/> produced.</summary>
+    /// <exception cref="FormatException">The data is not a valid encoded change.</exception>
     public static ConfChangeV2 Decode(ReadOnlyMemory<byte> data) =>
         TryDecode(data, out ConfChangeV2? change)
             ? change
-            : throw new FormatException($"{data.Length} bytes that are no membership change of format {Format}.");
+            : throw new FormatException($"The {data.Length} bytes are not a membership change in format {Format}.");
 
-    /// <summary>False if the bytes aren't what <see cref="Encode"/> wrote.</summary>
+    /// <summary>
+    /// Decodes a change that <see cref="Encode"/> produced. Returns <see langword="false"/> if the data is invalid.
+    /// </summary>
     public static bool TryDecode(ReadOnlyMemory<byte> data, [NotNullWhen(true)] out ConfChangeV2? change)
     {
         change = data.IsEmpty ? new ConfChangeV2() : null;

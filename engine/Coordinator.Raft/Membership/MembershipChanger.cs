@@ -4,18 +4,19 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Membership;
 
 /// <summary>
-/// Computes what a membership change makes of a configuration: at once, into a joint one, or out of it (Raft §6).
-/// The tracker is left alone. Invariant: a configuration that isn't refused is a valid one.
+/// Computes the configuration that results from a membership change, which is applied directly, enters a joint
+/// configuration or leaves one (Raft §6). The tracker is not modified. Every result that is not a rejection is a valid
+/// configuration.
 /// </summary>
 internal readonly struct MembershipChanger(ProgressTracker tracker, long lastIndex)
 {
-    /// <summary>The outcome of any change, by what it asks for.</summary>
+    /// <summary>Computes the outcome of a change of any kind.</summary>
     public MembershipOutcome Apply(ConfChangeV2 change) =>
         change.LeavesJoint ? LeaveJoint()
         : change.EntersJoint ? EnterJoint(change.AutoLeaves, change.Changes)
         : Simple(change.Changes);
 
-    /// <summary>At once: at most one voter may change.</summary>
+    /// <summary>Applies changes directly, without a joint configuration. At most one voter can change.</summary>
     public MembershipOutcome Simple(IReadOnlyList<ConfChangeSingle> changes)
     {
         if (tracker.Configuration.IsJoint)
@@ -36,7 +37,8 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     }
 
     /// <summary>
-    /// Into a joint configuration: the present voters become the outgoing half, beside the changed ones.
+    /// Enters a joint configuration. The current voters become the outgoing half, and the changed voters become the
+    /// incoming half.
     /// </summary>
     public MembershipOutcome EnterJoint(bool autoLeave, IReadOnlyList<ConfChangeSingle> changes)
     {
@@ -55,7 +57,7 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
         return draft.Incoming.IsEmpty ? MembershipRefusal.RemovesAllVoters : Checked(draft);
     }
 
-    /// <summary>Out of a joint configuration: the incoming half decides alone.</summary>
+    /// <summary>Leaves a joint configuration, so that only the incoming half forms quorums.</summary>
     public MembershipOutcome LeaveJoint()
     {
         if (!tracker.Configuration.IsJoint)
@@ -68,7 +70,10 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
         return Checked(draft);
     }
 
-    /// <summary>The configuration that a ConfState describes, all progress fresh. The tracker must be empty.</summary>
+    /// <summary>
+    /// Builds the configuration that a <see cref="ConfState"/> describes, with new progress for every peer. The tracker
+    /// must be empty.
+    /// </summary>
     public MembershipOutcome Restore(ConfState state)
     {
         MembershipDraft draft = new(tracker, lastIndex);
@@ -85,7 +90,7 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
         draft.AutoLeave = state.AutoLeave;
         MembershipOutcome.Changed restored = Checked(draft);
         Invariant.Require(
-            IsSame(restored.Configuration, state), $"a stored membership contradicts itself: {restored.Configuration}");
+            IsSame(restored.Configuration, state), $"the stored membership is inconsistent: {restored.Configuration}");
         return restored;
     }
 

@@ -4,8 +4,8 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Membership;
 
 /// <summary>
-/// A configuration while it is being changed, with the progress of its peers. A copy: nothing happens to the tracker
-/// until the outcome is switched to.
+/// A mutable copy of a configuration and its peers' progress. The tracker is unaffected until the caller switches to
+/// the result.
 /// </summary>
 internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 {
@@ -55,7 +55,7 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
         }
     }
 
-    /// <summary>The outgoing half goes; staged learners become learners.</summary>
+    /// <summary>Removes the outgoing half and turns staged learners into learners.</summary>
     public void LeaveJoint()
     {
         foreach (PeerId id in _learnersNext)
@@ -111,7 +111,7 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
         Peers.Set(id, progress);
         if (Outgoing.Contains(id))
         {
-            // Still a voter there: a peer is never voter and learner at once.
+            // The peer is still a voter in the outgoing half, and a peer cannot be both a voter and a learner.
             _learnersNext = _learnersNext.With(id);
         }
         else
@@ -139,8 +139,8 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 
     private void Track(PeerId id, bool isLearner)
     {
-        // Probed from the end of the log. Active from the start: otherwise a check for a quorum right now would count
-        // it as gone before it had a chance to answer.
+        // Probe from the end of the log. The peer starts as active, because an immediate quorum check would otherwise
+        // count it as unavailable before it could respond.
         Progress progress = tracker.NewProgress(match: 0, next: Math.Max(lastIndex, 1));
         progress.IsLearner = isLearner;
         progress.RecentActive = true;

@@ -2,7 +2,7 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Membership;
 
-/// <summary>What a change makes of a configuration.</summary>
+/// <summary>The result of applying a membership change to a configuration.</summary>
 internal abstract record MembershipOutcome
 {
     private MembershipOutcome()

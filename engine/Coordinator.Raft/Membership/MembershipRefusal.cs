@@ -1,21 +1,22 @@
 namespace Coordinator.Raft.Membership;
 
-/// <summary>Why a change can't be applied to a configuration.</summary>
+/// <summary>The reason why a change cannot be applied to a configuration.</summary>
 internal enum MembershipRefusal : byte
 {
     None,
 
-    /// <summary>One joint configuration must be left before the next is entered.</summary>
+    /// <summary>The current joint configuration must be left before another is entered.</summary>
     AlreadyJoint,
     NotJoint,
     SimpleWhileJoint,
 
-    /// <summary>An empty configuration takes its first voter by a simple change.</summary>
+    /// <summary>An empty configuration must get its first voter through a simple change.</summary>
     NoVoterToJoin,
     RemovesAllVoters,
 
     /// <summary>
-    /// Majorities of the old and the new voters need not overlap unless they differ by one (thesis §4.1).
+    /// Majorities of the old and new voters are guaranteed to overlap only if the sets differ by at most one voter
+    /// (thesis §4.1).
     /// </summary>
     SeveralVotersAtOnce,
 }

@@ -2,7 +2,7 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Membership;
 
-/// <summary>What holds of every configuration, whatever led to it.</summary>
+/// <summary>Checks the invariants that every configuration must satisfy.</summary>
 internal static class MembershipRules
 {
     public static void Require(Configuration configuration, ProgressMap peers)
@@ -10,26 +10,26 @@ internal static class MembershipRules
         foreach (PeerId id in configuration.Voters.Ids())
         {
             bool tracked = peers.Find(id) is { IsLearner: false };
-            Invariant.Require(tracked, $"voter {id} of {configuration} isn't tracked as one");
+            Invariant.Require(tracked, $"voter {id} of {configuration} is not tracked as a voter");
         }
 
         foreach (PeerId id in configuration.Learners)
         {
-            Invariant.Require(!configuration.Voters.Contains(id), $"{id} is voter and learner in {configuration}");
+            Invariant.Require(!configuration.Voters.Contains(id), $"{id} is both a voter and a learner in {configuration}");
             bool tracked = peers.Find(id) is { IsLearner: true };
-            Invariant.Require(tracked, $"learner {id} of {configuration} isn't tracked as one");
+            Invariant.Require(tracked, $"learner {id} of {configuration} is not tracked as a learner");
         }
 
         foreach (PeerId id in configuration.LearnersNext)
         {
             Invariant.Require(
                 configuration.Voters.Outgoing.Contains(id),
-                $"{id} is to become a learner but leaves no vote in {configuration}");
+                $"{id} is a staged learner but not an outgoing voter in {configuration}");
         }
 
         Invariant.Require(
             configuration.IsJoint || (configuration.LearnersNext.IsEmpty && !configuration.AutoLeave),
-            $"{configuration} isn't joint but has what only a joint one has");
+            $"{configuration} is not joint but has staged learners or auto-leave");
         for (int i = 0; i < peers.Count; i++)
         {
             PeerId id = peers.IdAt(i);

@@ -1,8 +1,8 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// One message between peers, or between a peer and its own storage. Which fields carry something depends on
-/// <see cref="Type"/>. Immutable: the same object may be sent, stepped and kept.
+/// A message between peers, or between a peer and its local storage. <see cref="Type"/> determines which fields are
+/// used. Messages are immutable, so the same instance can be sent, processed and retained.
 /// </summary>
 public sealed record Message
 {
@@ -10,10 +10,12 @@ public sealed record Message
     public PeerId To { get; init; }
     public PeerId From { get; init; }
 
-    /// <summary>The sender's term; zero in local messages, forwarded proposals and read requests.</summary>
+    /// <summary>The sender's term. It is zero in local messages, forwarded proposals and read requests.</summary>
     public Term Term { get; init; }
 
-    /// <summary>The term of the entry at <see cref="Index"/> (of the hint, in a rejection).</summary>
+    /// <summary>
+    /// The term of the entry at <see cref="Index"/>. In a rejection, the term of the entry at the hint.
+    /// </summary>
     public Term LogTerm { get; init; }
 
     public long Index { get; init; }
@@ -21,25 +23,31 @@ public sealed record Message
     public long Commit { get; init; }
 
     /// <summary>
-    /// In <see cref="MessageType.StorageAppend"/> alone: with Term and Commit, the HardState to write.
+    /// The vote to persist together with <see cref="Term"/> and <see cref="Commit"/>. Used only in
+    /// <see cref="MessageType.StorageAppend"/>.
     /// </summary>
     public PeerId Vote { get; init; }
 
     public Snapshot? Snapshot { get; init; }
     public bool Reject { get; init; }
 
-    /// <summary>In a rejected append: an index at which the logs may match.</summary>
+    /// <summary>In a rejected append, an index at which the logs may match.</summary>
     public long RejectHint { get; init; }
 
     /// <summary>
-    /// Heartbeats: the position of the read requests that their answers confirm. Vote requests: why. Read requests and
-    /// their answers: the caller's own context.
+    /// Data that depends on the message type. A heartbeat carries the position of the reads that its responses confirm.
+    /// A vote request carries the reason for the election. A read request and its response carry the caller's context.
     /// </summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
-    /// <summary>Storage messages: what to deliver, each to its To, once the work is done.</summary>
+    /// <summary>
+    /// In a storage message, the responses to deliver to their recipients after the work is complete.
+    /// </summary>
     public IReadOnlyList<Message> Responses { get; init; } = [];
 
-    /// <summary>The HardState that a <see cref="MessageType.StorageAppend"/> asks to write; empty: unchanged.</summary>
+    /// <summary>
+    /// The hard state that a <see cref="MessageType.StorageAppend"/> message writes. It is empty if the hard state has
+    /// not changed.
+    /// </summary>
     public HardState HardState => new(Term, Vote, Commit);
 }

@@ -1,24 +1,29 @@
 namespace Coordinator.Raft;
 
-/// <summary>What a message is for. The set and the numbers are etcd's.</summary>
+/// <summary>The type of a Raft message. The types and their numeric values match etcd's.</summary>
 public enum MessageType : byte
 {
-    /// <summary>Local: start an election.</summary>
+    /// <summary>A local message that starts an election.</summary>
     Hup = 0,
 
-    /// <summary>Local: a leader sends heartbeats.</summary>
+    /// <summary>A local message that makes the leader send heartbeats.</summary>
     Beat = 1,
 
-    /// <summary>Entries to append, forwarded to the leader.</summary>
+    /// <summary>A proposal of entries, which a follower forwards to the leader.</summary>
     Prop = 2,
 
-    /// <summary>AppendEntries (Raft §5.3): entries after (Index, LogTerm), and the commit index.</summary>
+    /// <summary>
+    /// AppendEntries (Raft §5.3). It carries the entries after (Index, LogTerm) and the commit index.
+    /// </summary>
     App = 3,
 
-    /// <summary>Its answer: matched up to Index, or rejected with a hint where the logs may match.</summary>
+    /// <summary>
+    /// The response to <see cref="App"/>. It either confirms a match up to Index, or rejects the append with a hint
+    /// where the logs may match.
+    /// </summary>
     AppResp = 4,
 
-    /// <summary>RequestVote (Raft §5.2); Index and LogTerm name the candidate's last entry.</summary>
+    /// <summary>RequestVote (Raft §5.2). Index and LogTerm identify the candidate's last entry.</summary>
     Vote = 5,
     VoteResp = 6,
 
@@ -27,41 +32,44 @@ public enum MessageType : byte
     Heartbeat = 8,
     HeartbeatResp = 9,
 
-    /// <summary>Local: the last message to From didn't reach it.</summary>
+    /// <summary>A local message that reports that the last message to the peer in From was not delivered.</summary>
     Unreachable = 10,
 
-    /// <summary>Local: what became of a snapshot sent to From.</summary>
+    /// <summary>A local message that reports the outcome of sending a snapshot to the peer in From.</summary>
     SnapStatus = 11,
 
-    /// <summary>Local: a leader looks whether a quorum has answered lately.</summary>
+    /// <summary>A local message that makes the leader check whether a quorum has responded recently.</summary>
     CheckQuorum = 12,
 
-    /// <summary>Hand leadership to From.</summary>
+    /// <summary>A request to transfer leadership to the peer in From.</summary>
     TransferLeader = 13,
 
-    /// <summary>From the leader to its successor: campaign at once.</summary>
+    /// <summary>The leader's instruction to its successor to campaign immediately.</summary>
     TimeoutNow = 14,
     ReadIndex = 15,
     ReadIndexResp = 16,
 
-    /// <summary>Would you vote for me? Changes no term (thesis §9.6).</summary>
+    /// <summary>Asks whether the recipient would grant its vote, without changing any term (thesis §9.6).</summary>
     PreVote = 17,
     PreVoteResp = 18,
 
-    /// <summary>To the own durable log: write, then deliver Responses.</summary>
+    /// <summary>Instructs the local durable log to write and then deliver the message's Responses.</summary>
     StorageAppend = 19,
     StorageAppendResp = 20,
 
-    /// <summary>To the own state machine: apply, then deliver Responses.</summary>
+    /// <summary>Instructs the local state machine to apply entries and then deliver the message's Responses.</summary>
     StorageApply = 21,
     StorageApplyResp = 22,
 
-    /// <summary>A follower forgets its leader, and may then grant votes within the lease.</summary>
+    /// <summary>Makes a follower forget its leader, so that it can grant votes within the lease.</summary>
     ForgetLeader = 23,
 
-    /// <summary>Of the driver, between peers: what have you seen of my storage? The core is never given it.</summary>
+    /// <summary>
+    /// Asks another peer how far it has seen the sender's storage advance. The driver handles this message, and the
+    /// core never receives it.
+    /// </summary>
     StorageQuestion = 64,
 
-    /// <summary>Its answer; the core is never given it.</summary>
+    /// <summary>The response to <see cref="StorageQuestion"/>. The core never receives it.</summary>
     StorageAnswer = 65,
 }

@@ -1,9 +1,12 @@
 namespace Coordinator.Raft;
 
-/// <summary>Which messages may come from where.</summary>
+/// <summary>Classifies message types by their permitted origin.</summary>
 public static class MessageTypes
 {
-    /// <summary>Made by a peer for itself or its storage: never taken from the network.</summary>
+    /// <summary>
+    /// Returns whether a peer creates this type only for itself or its storage. Such a message must never be accepted
+    /// from the network.
+    /// </summary>
     public static bool IsLocal(this MessageType type) => type
         is MessageType.Hup
         or MessageType.Beat
@@ -15,7 +18,7 @@ public static class MessageTypes
         or MessageType.StorageApply
         or MessageType.StorageApplyResp;
 
-    /// <summary>An answer: of no use from a peer that isn't tracked.</summary>
+    /// <summary>Returns whether this type is a response. Responses from untracked peers are ignored.</summary>
     public static bool IsResponse(this MessageType type) => type
         is MessageType.AppResp
         or MessageType.VoteResp

@@ -1,8 +1,8 @@
 namespace Coordinator.Raft.Quorum;
 
 /// <summary>
-/// Two majorities that must both agree (Raft §6). While no change is under way the outgoing one is empty, and the
-/// incoming one decides alone.
+/// Two voter sets whose majorities must both agree (Raft §6). If no change is in progress, the outgoing set is empty
+/// and the incoming set decides alone.
 /// </summary>
 public sealed record JointConfig(MajorityConfig Incoming, MajorityConfig Outgoing)
 {
@@ -12,14 +12,16 @@ public sealed record JointConfig(MajorityConfig Incoming, MajorityConfig Outgoin
 
     public bool Contains(PeerId id) => Incoming.Contains(id) || Outgoing.Contains(id);
 
-    /// <summary>The members of either half, ascending, each once.</summary>
+    /// <summary>Returns the distinct members of both halves in ascending order.</summary>
     public MajorityConfig Ids() => IsJoint ? MajorityConfig.Create([.. Incoming, .. Outgoing]) : Incoming;
 
     /// <inheritdoc cref="MajorityConfig.CommittedIndex"/>
     public long CommittedIndex(Func<PeerId, long?> acknowledged) =>
         Math.Min(Incoming.CommittedIndex(acknowledged), Outgoing.CommittedIndex(acknowledged));
 
-    /// <summary>Won when both halves are won, lost when one is lost.</summary>
+    /// <summary>
+    /// Returns the result of an election. It is won if both halves are won, and lost if either half is lost.
+    /// </summary>
     public VoteResult VoteResult(Func<PeerId, bool?> vote)
     {
         VoteResult incoming = Incoming.VoteResult(vote);

@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace Coordinator.Raft.Quorum;
 
-/// <summary>
-/// A set of peers that decides by majority. Immutable. Invariant: the ids are distinct and ascending.
-/// The empty set agrees to everything, so that a joint configuration with an empty half is the other half.
-/// </summary>
+/// <summary>An immutable set of peers that decides by majority. The IDs are distinct and in ascending order.</summary>
+/// <remarks>
+/// The empty set agrees to everything, so a joint configuration with an empty half behaves like its other half.
+/// </remarks>
 [CollectionBuilder(typeof(MajorityConfig), nameof(Create))]
 public sealed class MajorityConfig : IReadOnlyList<PeerId>, IEquatable<MajorityConfig>
 {
@@ -55,8 +55,8 @@ public sealed class MajorityConfig : IReadOnlyList<PeerId>, IEquatable<MajorityC
     public MajorityConfig Without(PeerId id) => Contains(id) ? Create(Array.FindAll(_ids, i => i != id)) : this;
 
     /// <summary>
-    /// The highest index that a majority has acknowledged; a peer that is unknown (null) has acknowledged none, which
-    /// counts as 0. The empty set has acknowledged everything: <see cref="long.MaxValue"/>.
+    /// Returns the highest index that a majority has acknowledged. A peer for which <paramref name="acknowledged"/>
+    /// returns <see langword="null"/> counts as index 0. The empty set returns <see cref="long.MaxValue"/>.
     /// </summary>
     public long CommittedIndex(Func<PeerId, long?> acknowledged)
     {
@@ -73,11 +73,14 @@ public sealed class MajorityConfig : IReadOnlyList<PeerId>, IEquatable<MajorityC
         }
 
         indexes.Sort();
-        // A majority of n is n/2 + 1 members: so many of the ascending values are at or above this one.
+        // A majority of n is n/2 + 1 members. That many of the sorted values are at or above this element.
         return indexes[Count - ((Count / 2) + 1)];
     }
 
-    /// <summary>Where an election among these peers stands; null: no vote yet.</summary>
+    /// <summary>
+    /// Returns the state of an election among these peers. <paramref name="vote"/> returns <see langword="null"/> for a
+    /// peer that has not voted yet.
+    /// </summary>
     public VoteResult VoteResult(Func<PeerId, bool?> vote)
     {
         ArgumentNullException.ThrowIfNull(vote);
@@ -113,6 +116,6 @@ public sealed class MajorityConfig : IReadOnlyList<PeerId>, IEquatable<MajorityC
 
     public override int GetHashCode() => _ids.Length;
 
-    /// <summary>Ids in parentheses, as <c>(1 2 3)</c>.</summary>
+    /// <summary>Formats the IDs in parentheses, for example <c>(1 2 3)</c>.</summary>
     public override string ToString() => $"({string.Join(' ', _ids)})";
 }

@@ -1,14 +1,14 @@
 namespace Coordinator.Raft.Quorum;
 
-/// <summary>Where an election stands.</summary>
+/// <summary>The state of an election.</summary>
 public enum VoteResult : byte
 {
-    /// <summary>Votes that are still out decide.</summary>
+    /// <summary>The result depends on outstanding votes.</summary>
     Pending = 1,
 
     /// <summary>A quorum can no longer be reached.</summary>
     Lost = 2,
 
-    /// <summary>A quorum has said yes.</summary>
+    /// <summary>A quorum has granted its votes.</summary>
     Won = 3,
 }

@@ -3,10 +3,10 @@ using Coordinator.Raft.Log;
 namespace Coordinator.Raft;
 
 /// <summary>
-/// A log in memory: a storage for tests and caches, and the mirror of a durable one. Appending, reading and compacting
-/// copy no entries. One thread.
-/// Invariant: the entries are consecutive, and the term of what precedes the first one is known.
+/// An in-memory log, used for tests, caches and as the mirror of a durable log. Appending, reading and compacting copy
+/// no entries. This type is not thread-safe.
 /// </summary>
+/// <remarks>The entries are always consecutive, and the term of the entry before the first one is known.</remarks>
 public sealed class MemoryStorage : IRaftStorage
 {
     private readonly EntryRing _entries;
@@ -15,14 +15,15 @@ public sealed class MemoryStorage : IRaftStorage
     private Snapshot? _snapshot;
     private Term _compactedTerm;
 
-    /// <summary>An empty log that begins at 1, of a peer that belongs to no group yet.</summary>
+    /// <summary>Creates an empty log that starts at index 1, for a peer that does not belong to a group yet.</summary>
     public MemoryStorage()
         : this(new ConfState())
     {
     }
 
     /// <summary>
-    /// An empty log that begins at 1, of a member of a new group. All of its members start with the same.
+    /// Creates an empty log that starts at index 1, for a member of a new group. All members must start with the same
+    /// membership.
     /// </summary>
     public MemoryStorage(ConfState members)
     {
@@ -35,10 +36,10 @@ public sealed class MemoryStorage : IRaftStorage
     public long LastIndex => _entries.Last;
 
     /// <summary>
-    /// What a durable store holds of a peer. Entries may begin before the snapshot's index, where a tail is kept for
-    /// slow followers; otherwise right after it.
+    /// Creates a log from a peer's durable state. The entries start right after the snapshot, or earlier if a tail is
+    /// retained for slow followers.
     /// </summary>
-    /// <param name="confState">The membership as of what is applied, at the snapshot or later.</param>
+    /// <param name="confState">The membership as of the applied index, which is at or after the snapshot.</param>
     public static MemoryStorage Load(
         HardState hardState, ConfState confState, Snapshot snapshot, ReadOnlySpan<Entry> entries)
     {
@@ -49,7 +50,7 @@ public sealed class MemoryStorage : IRaftStorage
         storage._compactedTerm = snapshot.Term;
         if (!entries.IsEmpty && entries[0].Index <= snapshot.Index)
         {
-            // The first entry of the tail stands for what precedes the log: its own predecessor's term is gone.
+            // Treat the first entry of the tail as compacted, because the term of its predecessor is no longer known.
             storage._entries.Reset(entries[0].Index + 1);
             storage._compactedTerm = entries[0].Term;
             entries = entries[1..];
@@ -58,7 +59,7 @@ public sealed class MemoryStorage : IRaftStorage
         storage._entries.Append(entries);
         Invariant.Require(
             storage.TermAt(snapshot.Index) == snapshot.Term,
-            $"the log [{storage.FirstIndex}, {storage.LastIndex}] doesn't hold the snapshot's {snapshot.Index}");
+            $"the log [{storage.FirstIndex}, {storage.LastIndex}] does not contain the snapshot's entry {snapshot.Index}");
         return storage;
     }
 
@@ -76,7 +77,8 @@ public sealed class MemoryStorage : IRaftStorage
     public void SetHardState(HardState hardState) => _hardState = hardState;
 
     /// <summary>
-    /// Adds entries, after removing all from the first one's index on. What has been compacted is skipped.
+    /// Appends entries, replacing all existing entries at or after the index of the first one. Entries that were
+    /// already compacted are skipped.
     /// </summary>
     public void Append(ReadOnlySpan<Entry> entries)
     {
@@ -98,7 +100,10 @@ public sealed class MemoryStorage : IRaftStorage
         _entries.Append(entries);
     }
 
-    /// <summary>Replaces the whole log by a snapshot; false if there is one that is as new.</summary>
+    /// <summary>
+    /// Replaces the whole log with a snapshot. Returns <see langword="false"/> if the current snapshot is at least as
+    /// recent.
+    /// </summary>
     public bool ApplySnapshot(Snapshot snapshot)
     {
         ArgumentNullException.ThrowIfNull(snapshot);
@@ -115,7 +120,8 @@ public sealed class MemoryStorage : IRaftStorage
     }
 
     /// <summary>
-    /// Makes the state after applying up to an index the snapshot to send. The log stays; see <see cref="Compact"/>.
+    /// Records the state at an applied index as the snapshot to send. The log is not changed until
+    /// <see cref="Compact"/> is called.
     /// </summary>
     /// <returns>The new snapshot.</returns>
     public Snapshot CreateSnapshot(long index, ConfState confState, ReadOnlyMemory<byte> data)
@@ -123,14 +129,14 @@ public sealed class MemoryStorage : IRaftStorage
         Term? term = TermAt(index);
         Invariant.Require(term is not null, $"snapshot {index} is outside the log [{FirstIndex}, {LastIndex}]");
         Invariant.Require(
-            _snapshot is null || index >= _snapshot.Index, $"snapshot {index} is before {_snapshot?.Index}");
+            _snapshot is null || index >= _snapshot.Index, $"snapshot {index} is older than the current snapshot {_snapshot?.Index}");
         _snapshot = new Snapshot(index, term.Value, confState, data);
         _confState = confState;
         return _snapshot;
     }
 
     /// <summary>
-    /// Drops all entries up to and with an index, which must have been applied; none if they are gone.
+    /// Drops all entries up to and including an applied index. Does nothing if they were already compacted.
     /// </summary>
     public void Compact(long throughIndex)
     {
@@ -139,7 +145,7 @@ public sealed class MemoryStorage : IRaftStorage
             return;
         }
 
-        Invariant.Require(throughIndex <= LastIndex, $"compaction to {throughIndex} is past the last, {LastIndex}");
+        Invariant.Require(throughIndex <= LastIndex, $"compaction to {throughIndex} is beyond the last index {LastIndex}");
         _compactedTerm = _entries[throughIndex].Term;
         _entries.DropThrough(throughIndex);
     }

@@ -1,9 +1,10 @@
 namespace Coordinator.Raft.Tracker;
 
-/// <summary>
-/// The append messages on their way to one follower, oldest first: the last index and the bytes of each.
-/// Invariant: indexes ascend; nothing is added when full; at least one message may always be on its way.
-/// </summary>
+/// <summary>Tracks the last index and size of each in-flight append message to one follower, oldest first.</summary>
+/// <remarks>
+/// The indexes are ascending. Nothing is added while the window is full, and the window always allows at least one
+/// message.
+/// </remarks>
 internal sealed class Inflights(int maxMessages, long maxBytes)
 {
     private (long Index, long Bytes)[] _ring = [];
@@ -13,12 +14,15 @@ internal sealed class Inflights(int maxMessages, long maxBytes)
 
     public int Count { get; private set; }
 
-    /// <summary>A byte limit of 0 is none. The message that reaches it is the last.</summary>
+    /// <summary>
+    /// Whether the window is full. A byte limit of 0 means no limit. The message that reaches the byte limit is still
+    /// accepted.
+    /// </summary>
     public bool IsFull => Count >= Math.Min(_window, maxMessages) || (maxBytes != 0 && _bytes >= maxBytes);
 
     public void Add(long index, long bytes)
     {
-        Invariant.Require(!IsFull, $"{Count} messages of {_bytes} bytes in flight are the limit");
+        Invariant.Require(!IsFull, $"the in-flight window is full with {Count} messages and {_bytes} bytes");
         if (Count == _ring.Length)
         {
             Grow();
@@ -29,7 +33,7 @@ internal sealed class Inflights(int maxMessages, long maxBytes)
         _bytes += bytes;
     }
 
-    /// <summary>Everything up to an index has arrived.</summary>
+    /// <summary>Frees all messages up to an acknowledged index.</summary>
     public void FreeThrough(long index)
     {
         while (Count > 0 && _ring[_start].Index <= index)
@@ -48,12 +52,12 @@ internal sealed class Inflights(int maxMessages, long maxBytes)
     }
 
     /// <summary>
-    /// A message was rejected: one at a time from here. Where the network reorders, a full window would be rejected in
-    /// part, and sent again for each part of it that is not, and so on without end.
+    /// Shrinks the window to one message after a rejection. On a network that reorders messages, part of every full
+    /// window would otherwise be rejected and resent, without end.
     /// </summary>
     public void Narrow() => _window = 1;
 
-    /// <summary>A message arrived: twice as many at a time, up to the limit.</summary>
+    /// <summary>Doubles the window, up to the limit, after a message was acknowledged.</summary>
     public void Widen() => _window = _window > maxMessages / 2 ? int.MaxValue : _window * 2;
 
     private void Grow()

@@ -1,30 +1,34 @@
 namespace Coordinator.Raft.Tracker;
 
-/// <summary>
-/// What a leader knows of one peer's log, and what it has sent to it.
-/// Invariant: 0 &lt;= Match &lt; Next; the entries between are in flight. In Snapshot, Next is PendingSnapshot + 1.
-/// </summary>
+/// <summary>A leader's view of one peer's log and of the data sent to that peer.</summary>
+/// <remarks>
+/// 0 &lt;= Match &lt; Next always holds, and the entries in between are in flight. In the snapshot state, Next is
+/// PendingSnapshot + 1.
+/// </remarks>
 internal sealed class Progress(long match, long next, Inflights inflights)
 {
-    // The highest commit index on its way to the peer. Goes back when what was sent is likely lost.
+    // The highest commit index in flight to the peer. It decreases when the sent messages are probably lost.
     private long _sentCommit;
 
-    /// <summary>The peer's log is known to match up to here.</summary>
+    /// <summary>The last index at which the peer's log is known to match.</summary>
     public long Match { get; private set; } = match;
 
-    /// <summary>The next entry to send.</summary>
+    /// <summary>The index of the next entry to send.</summary>
     public long Next { get; private set; } = next;
 
     public ProgressState State { get; private set; }
 
-    /// <summary>The index of the snapshot on its way; 0: none.</summary>
+    /// <summary>The index of the in-flight snapshot, or 0 if there is none.</summary>
     public long PendingSnapshot { get; private set; }
 
-    /// <summary>The peer has answered since the last check for a quorum. Always true of the leader itself.</summary>
+    /// <summary>
+    /// Whether the peer has responded since the last quorum check. Always <see langword="true"/> for the leader itself.
+    /// </summary>
     public bool RecentActive { get; set; }
 
     /// <summary>
-    /// One append is out and another waits for a sign of life: while probing, and while too much is in flight.
+    /// Whether further appends wait for a response from the peer. This is the case while a probe is outstanding or the
+    /// in-flight window is full.
     /// </summary>
     public bool FlowPaused { get; set; }
 
@@ -32,15 +36,17 @@ internal sealed class Progress(long match, long next, Inflights inflights)
 
     public bool IsLearner { get; set; }
 
-    /// <summary>Nothing may be sent now.</summary>
+    /// <summary>Whether sending to the peer is paused.</summary>
     public bool IsPaused => State == ProgressState.Snapshot || FlowPaused;
 
-    /// <summary>A copy for a configuration that may be refused; what is in flight stays shared.</summary>
+    /// <summary>
+    /// Creates a copy for a configuration that might be rejected. The copy shares the in-flight window.
+    /// </summary>
     public Progress Clone() => (Progress)MemberwiseClone();
 
     public void BecomeProbe()
     {
-        // A snapshot that has been delivered is where the peer's log is expected to end.
+        // After a snapshot was delivered, the peer's log is expected to end at that snapshot.
         long next = State == ProgressState.Snapshot ? Math.Max(Match, PendingSnapshot) + 1 : Match + 1;
         Enter(ProgressState.Probe);
         Next = next;
@@ -61,10 +67,12 @@ internal sealed class Progress(long match, long next, Inflights inflights)
         _sentCommit = index;
     }
 
-    /// <summary>The snapshot on its way was lost: nothing is known beyond Match.</summary>
+    /// <summary>Records that the in-flight snapshot was lost, so nothing beyond <see cref="Match"/> is known.</summary>
     public void AbortSnapshot() => PendingSnapshot = 0;
 
-    /// <summary>An append was sent. Its entries are taken to arrive; if they don't, a rejection will tell.</summary>
+    /// <summary>
+    /// Records that an append was sent. Its entries are assumed to arrive, and a later rejection reveals a loss.
+    /// </summary>
     public void SentAppend(int entries, long bytes, long commit)
     {
         Invariant.Require(State != ProgressState.Snapshot, $"append sent while snapshot {PendingSnapshot} is pending");
@@ -89,12 +97,15 @@ internal sealed class Progress(long match, long next, Inflights inflights)
     public void SentCommit(long commit) => _sentCommit = commit;
 
     /// <summary>
-    /// A message with this commit index would tell the peer something: no message on its way raises its commit index
-    /// to the last entry sent.
+    /// Returns whether sending this commit index would advance the peer's commit index further than the messages
+    /// already in flight do.
     /// </summary>
     public bool CanBumpCommit(long index) => index > _sentCommit && _sentCommit < Next - 1;
 
-    /// <summary>The peer acknowledged an index; false if that is no news.</summary>
+    /// <summary>
+    /// Records that the peer acknowledged an index. Returns <see langword="false"/> if that index was already
+    /// acknowledged.
+    /// </summary>
     public bool TryUpdate(long index)
     {
         if (index <= Match)
@@ -110,8 +121,8 @@ internal sealed class Progress(long match, long next, Inflights inflights)
     }
 
     /// <summary>
-    /// The peer rejected an append after <paramref name="rejected"/>; its log may match at
-    /// <paramref name="matchHint"/>. False if the rejection is an old one.
+    /// Records that the peer rejected an append after <paramref name="rejected"/> and that its log may match at
+    /// <paramref name="matchHint"/>. Returns <see langword="false"/> if the rejection is stale.
     /// </summary>
     public bool TryDecrease(long rejected, long matchHint)
     {
@@ -128,7 +139,7 @@ internal sealed class Progress(long match, long next, Inflights inflights)
             return true;
         }
 
-        // One probe at a time is out: only its own rejection counts.
+        // Only one probe is outstanding at a time, so any other rejection is stale.
         if (Next - 1 != rejected)
         {
             return false;

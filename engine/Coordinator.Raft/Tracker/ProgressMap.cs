@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace Coordinator.Raft.Tracker;
 
 /// <summary>
-/// The progress of each tracked peer, by ascending id, so that messages go out in the same order everywhere.
+/// The progress of each tracked peer, ordered by ID so that messages are sent in a deterministic order.
 /// </summary>
 internal sealed class ProgressMap
 {
@@ -26,7 +26,7 @@ internal sealed class ProgressMap
 
     public void Remove(PeerId id) => _peers.Remove(id);
 
-    /// <summary>A copy whose roles may be changed.</summary>
+    /// <summary>Creates a copy in which the peers' roles can be changed.</summary>
     public ProgressMap Clone()
     {
         ProgressMap copy = new();

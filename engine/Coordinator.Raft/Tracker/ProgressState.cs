@@ -1,14 +1,14 @@
 namespace Coordinator.Raft;
 
-/// <summary>How a leader deals with a follower.</summary>
+/// <summary>Specifies how a leader replicates to a follower.</summary>
 public enum ProgressState : byte
 {
-    /// <summary>Where the logs match is unknown: one append at a time finds it out.</summary>
+    /// <summary>The match index is unknown. The leader sends one append at a time to find it.</summary>
     Probe,
 
-    /// <summary>The logs match up to what was sent: appends are pipelined.</summary>
+    /// <summary>The logs are expected to match up to the sent entries, so appends are pipelined.</summary>
     Replicate,
 
-    /// <summary>The follower needs what the log no longer holds: a snapshot is on its way, appends wait.</summary>
+    /// <summary>The follower needs compacted entries. A snapshot is in flight, and appends are paused.</summary>
     Snapshot,
 }

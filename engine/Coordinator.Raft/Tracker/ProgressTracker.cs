@@ -3,8 +3,8 @@ using Coordinator.Raft.Quorum;
 namespace Coordinator.Raft.Tracker;
 
 /// <summary>
-/// The configuration, the progress of each peer in it, and the votes of the election under way.
-/// Invariant: exactly the peers of the configuration have a progress.
+/// Tracks the configuration, the progress of each peer and the votes of the current election. Exactly the peers in the
+/// configuration have a progress record.
 /// </summary>
 internal sealed class ProgressTracker
 {
@@ -17,7 +17,7 @@ internal sealed class ProgressTracker
     {
         _maxInflightMessages = maxInflightMessages;
         _maxInflightBytes = maxInflightBytes;
-        // One delegate for good: this is asked for each acknowledgement.
+        // Cache the delegate, because it is invoked for every acknowledgment.
         _matchOf = id => Peers.Find(id)?.Match;
     }
 
@@ -25,10 +25,10 @@ internal sealed class ProgressTracker
 
     public ProgressMap Peers { get; private set; } = new();
 
-    /// <summary>One voter alone decides everything.</summary>
+    /// <summary>Whether a single voter forms the quorum.</summary>
     public bool IsSingleton => Configuration.Voters.Incoming.Count == 1 && !Configuration.IsJoint;
 
-    /// <summary>The highest index on a quorum.</summary>
+    /// <summary>Returns the highest index that a quorum has stored.</summary>
     public long Committed() => Configuration.Voters.CommittedIndex(_matchOf);
 
     public Progress NewProgress(long match, long next) =>
@@ -40,7 +40,7 @@ internal sealed class ProgressTracker
         Peers = peers;
     }
 
-    /// <summary>A new term: nothing is known of anyone but this peer itself.</summary>
+    /// <summary>Resets the votes and the progress of all other peers for a new term.</summary>
     public void Reset(PeerId self, long lastIndex)
     {
         ResetVotes();
@@ -55,13 +55,13 @@ internal sealed class ProgressTracker
 
     public void ResetVotes() => _votes.Clear();
 
-    /// <summary>The first vote of each peer counts.</summary>
+    /// <summary>Records a vote. Only the first vote of each peer counts.</summary>
     public void RecordVote(PeerId id, bool granted) => _votes.TryAdd(id, granted);
 
     public VoteResult TallyVotes() =>
         Configuration.Voters.VoteResult(id => _votes.TryGetValue(id, out bool granted) ? granted : null);
 
-    /// <summary>A quorum has answered since the last check.</summary>
+    /// <summary>Returns whether a quorum has responded since the last check.</summary>
     public bool QuorumActive() =>
         Configuration.Voters.VoteResult(id => Peers.Find(id)?.RecentActive) == VoteResult.Won;
 }

@@ -4,12 +4,14 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>What begins with an activation and ends with it: Raft, and all that follows the peer's storage.</summary>
+/// <summary>
+/// The state whose lifetime is one activation: the Raft node and the components that track the peer's storage.
+/// </summary>
 internal sealed class Activation
 {
-    /// <param name="state">Stays from one activation to the next (rule 4).</param>
-    /// <param name="number">Of the activations of this replica.</param>
-    /// <param name="snapshotToSend">Asked for at the moment when Raft has to send one.</param>
+    /// <param name="state">The replicated state, which is retained across activations (rule 4).</param>
+    /// <param name="number">The sequence number of this activation within the replica.</param>
+    /// <param name="snapshotToSend">Provides a snapshot when Raft needs to send one.</param>
     public Activation(
         ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedTerms appliedTerms, Sightings sightings, ulong number,
         Func<Snapshot> snapshotToSend)
@@ -17,7 +19,8 @@ internal sealed class Activation
         long applied = AppliedInLog(loaded, state.AppliedIndex, appliedTerms);
         HardState hardState = loaded.HardState with { Commit = Math.Max(loaded.HardState.Commit, applied) };
         SnapshotPointer pointer = loaded.Snapshot.Pointer;
-        // The state may have applied a membership change since: whoever is sent the snapshot applies that by itself.
+        // Use the snapshot's own membership. The state may have applied a later change, but the snapshot's recipient
+        // applies that change from the log.
         ConfState members = CoordinationState.ReadMembership(loaded.Snapshot.Data).ConfState;
         var snapshot = new Snapshot(pointer.Index, pointer.Term, members, default);
         Mirror = MemoryStorage.Load(hardState, state.Membership.ConfState, snapshot, loaded.Entries.ToArray());
@@ -42,15 +45,15 @@ internal sealed class Activation
             Seed = unchecked(options.Seed + (0x9E3779B97F4A7C15 * number)),
         });
         Writes = new WritePipeline(loaded, Mirror, sightings, options);
-        // The bytes are in the state and the mirror now; kept here they would be there twice.
+        // The state and the mirror now hold the data, so drop this copy.
         Stored = loaded with { Entries = [], Snapshot = loaded.Snapshot with { Data = default } };
         Snapshots = new SnapshotPlanner(options, pointer, loaded.Epoch, state.AppliedIndex);
     }
 
-    /// <summary>As it was loaded, without its entries and its snapshot's data.</summary>
+    /// <summary>The peer as it was loaded, without its entries and snapshot data.</summary>
     public LoadedPeer Stored { get; }
 
-    /// <summary>The durable log.</summary>
+    /// <summary>The in-memory copy of the durable log.</summary>
     public MemoryStorage Mirror { get; }
 
     public RawNode Raft { get; }
@@ -60,10 +63,12 @@ internal sealed class Activation
     public SnapshotPlanner Snapshots { get; }
 
     /// <summary>
-    /// How far the stored log is known to be what the state has applied. The state may be ahead of it, where the others
-    /// committed an entry before the own write of it came through; and the log may still hold a tail that this write was
-    /// to replace, which must not be taken for committed.
+    /// Returns the last index up to which the stored log is known to match what the state has applied.
     /// </summary>
+    /// <remarks>
+    /// The state can be ahead of the log if other peers committed an entry before the local write completed. The log
+    /// can then still have a tail that the write was going to replace, and that tail must not be treated as committed.
+    /// </remarks>
     private static long AppliedInLog(LoadedPeer loaded, long appliedIndex, AppliedTerms appliedTerms)
     {
         long pointer = loaded.Snapshot.Pointer.Index;
@@ -71,7 +76,8 @@ internal sealed class Activation
             return pointer;
         long first = loaded.Entries[0].Index;
         long index = Math.Min(appliedIndex, loaded.Entries[^1].Index);
-        // Where index and term agree, so does everything before (Raft §5.3); what is stored as committed is.
+        // If the index and term match, all earlier entries match too (Raft §5.3). Entries up to the stored commit index
+        // always match.
         while (index > Math.Max(pointer, loaded.HardState.Commit) && IsToBeReplaced(loaded.Entries[(int)(index - first)], appliedTerms))
             index--;
         return Math.Max(index, pointer);

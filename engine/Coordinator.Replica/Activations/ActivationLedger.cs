@@ -5,23 +5,24 @@ namespace Coordinator.Replica;
 
 internal enum Admission
 {
-    /// <summary>From the activation heard last.</summary>
+    /// <summary>The message is from the most recently seen activation.</summary>
     Same,
 
-    /// <summary>From a later activation than any heard of before.</summary>
+    /// <summary>The message is from an activation that is newer than any seen before.</summary>
     Newer,
 
-    /// <summary>From an activation that a later one has fenced off.</summary>
+    /// <summary>The message is from an activation that a newer one has fenced off.</summary>
     Stale,
 
-    /// <summary>From storage that the replicated membership does not list under this peer id, or from a peer that has
-    /// left (rule 1).</summary>
+    /// <summary>
+    /// The sender has left the group, or its storage ID differs from the one in the replicated membership (rule 1).
+    /// </summary>
     Foreign,
 }
 
 /// <summary>
-/// The latest activation heard of each peer (rule 5). Invariant: an epoch in here only grows; what an older activation
-/// says no longer counts.
+/// Tracks the latest known activation of each peer (rule 5). A recorded epoch only increases, and messages from older
+/// activations are ignored.
 /// </summary>
 internal sealed class ActivationLedger
 {
@@ -32,8 +33,8 @@ internal sealed class ActivationLedger
     public Admission Judge(Envelope envelope, GroupMembership membership)
     {
         PeerRecord? listed = membership.Find(envelope.From);
-        // A peer that a later entry adds is unknown here until that entry is applied. An id below the next one that is
-        // not listed has left: it may not know, and would ask for votes for ever.
+        // A peer that a later entry adds is unknown until that entry is applied. An unlisted ID below the next peer ID
+        // has left the group. That peer may not know it, and would request votes forever.
         if (listed is null ? envelope.From < membership.NextPeerId : listed.Value.StorageId != envelope.StorageId)
             return Admission.Foreign;
         long known = EpochOf(envelope.From);

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Looks, on the primary, whether this activation still owns its row (rule 6): for reads, once in a while, and when somebody speaks
-/// to a later activation. Invariant: one read is on its way at a time.
+/// Verifies on the primary database that this activation still owns its row (rule 6). The check runs for reads,
+/// periodically, and when another peer addresses a later activation. At most one check is in flight.
 /// </summary>
 internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
 {
@@ -10,44 +10,48 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     private readonly List<GatedItem> _confirmed = [];
     private bool _isDue;
 
-    /// <summary>The latest activation of this very peer that another has heard; and as known when the read began.</summary>
+    /// <summary>
+    /// The latest epoch of this peer that another peer has seen. The next field holds its value when the read began.
+    /// </summary>
     private long _successorEpoch;
     private long _successorAsked;
 
-    /// <summary>When the read or write began that last confirmed the epoch.</summary>
+    /// <summary>The start time of the read or write that last confirmed the epoch.</summary>
     public long ConfirmedUs => _gate.ConfirmedUs;
 
-    /// <summary>Nothing waits for the epoch, and none is being read.</summary>
+    /// <summary>Whether nothing is waiting for an epoch check, and no check is due or in flight.</summary>
     public bool IsIdle => _gate.IsEmpty && !_gate.ReadInFlight && !_isDue;
 
     public bool HasHeardOfSuccessor => _successorEpoch > replica.Stored.Epoch;
 
-    /// <summary>The latest activation that the last read was to find.</summary>
+    /// <summary>The highest epoch that the last read was expected to find.</summary>
     public long ExpectedEpoch => Math.Max(replica.Stored.Epoch, _successorAsked);
 
-    /// <summary>This replica has been activated again.</summary>
+    /// <summary>Resets the checks after this replica was reactivated.</summary>
     public void Reset()
     {
         _gate.Reset(replica.NowUs);
         _isDue = false;
     }
 
-    /// <summary>Asleep it asked nobody; it may have been fenced off long ago.</summary>
+    /// <summary>
+    /// Schedules a check after a quiesced period, during which the activation may have been fenced off unnoticed.
+    /// </summary>
     public void Resume()
     {
         _gate.Resume(replica.NowUs);
         _isDue = true;
     }
 
-    /// <summary>The answer is sent when the epoch is confirmed.</summary>
+    /// <summary>Defers a response until the epoch is confirmed.</summary>
     public void HoldBack(Envelope answer) => _gate.Add(new GatedItem(answer, null));
 
-    /// <summary>The round counts as confirmed by this replica when the epoch is.</summary>
+    /// <summary>Defers this replica's own confirmation of a read round until the epoch is confirmed.</summary>
     public void HoldBack(ReadRound round) => _gate.Add(new GatedItem(null, round));
 
     /// <summary>
-    /// Others speak to a later activation of this peer, so this one is fenced off, or its database went back in time: the
-    /// row says which. What is meant for the other is not for this log.
+    /// Records that another peer addressed a later activation of this peer. Either this activation is fenced off or its
+    /// database was rolled back, and the row shows which. Messages for the later activation must not reach this log.
     /// </summary>
     public void HeardOfSuccessor(long epoch)
     {

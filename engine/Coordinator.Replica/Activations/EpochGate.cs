@@ -1,10 +1,12 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Holds what may count only after this activation has seen, on the primary, that it still owns its row (rule 6).
-/// Invariant: an item is released only by a read, or a fenced write, that began after the item was added; otherwise two
-/// stale activations would confirm each other and serve an old value as linearizable.
+/// Holds items until this activation has confirmed on the primary database that it still owns its row (rule 6).
 /// </summary>
+/// <remarks>
+/// An item is released only by a read or fenced write that began after the item was added. Otherwise, two stale
+/// activations could confirm each other and serve an old value as linearizable.
+/// </remarks>
 internal sealed class EpochGate
 {
     private const int ItemsMax = 4096;
@@ -19,7 +21,7 @@ internal sealed class EpochGate
 
     public bool IsEmpty => _items.Count == 0;
 
-    /// <summary>When the read or write began that last confirmed the epoch.</summary>
+    /// <summary>The start time of the read or write that last confirmed the epoch.</summary>
     public long ConfirmedUs { get; private set; }
 
     private long _readBegunUs;
@@ -33,12 +35,15 @@ internal sealed class EpochGate
         ConfirmedUs = nowUs;
     }
 
-    /// <summary>Nothing was asked of the storage for a while: that it has answered nothing since is no silence of its own.</summary>
+    /// <summary>
+    /// Resumes after a period without storage requests, so that the period does not count as storage being
+    /// unresponsive.
+    /// </summary>
     public void Resume(long nowUs) => ConfirmedUs = nowUs;
 
     public void Add(GatedItem item)
     {
-        // Losing the oldest is losing a message: its round is asked again.
+        // Dropping the oldest item is equivalent to losing a message, and its read round is retried.
         if (_items.Count == ItemsMax)
         {
             _items.Dequeue();
@@ -82,5 +87,5 @@ internal sealed class EpochGate
     }
 }
 
-/// <summary>One of: a heartbeat answer of a ReadIndex round, or the leader's own part in a round.</summary>
+/// <summary>Either a heartbeat response for a ReadIndex round, or the leader's own confirmation of a round.</summary>
 internal readonly record struct GatedItem(Envelope? Answer, ReadRound? Round);

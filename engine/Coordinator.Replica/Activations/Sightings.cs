@@ -5,16 +5,19 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// How far each other peer's storage has come, as they have told in their messages; stored with this peer's own. Invariant:
-/// a mark only grows, whatever an activation on older storage says of itself.
+/// Records how far each other peer's storage has advanced, as reported in that peer's messages. The record is persisted
+/// with this peer's own state.
 /// </summary>
+/// <remarks>A mark only increases, even if an activation on older storage reports a lower value.</remarks>
 internal sealed class Sightings
 {
     private const int PeersMax = 64;
 
     private readonly SortedDictionary<PeerId, StorageMark> _marks = [];
 
-    /// <summary>When it came to hold what is not stored; null: all of it is.</summary>
+    /// <summary>
+    /// The time of the oldest change that is not yet persisted, or <see langword="null"/> if all changes are persisted.
+    /// </summary>
     public long? UnstoredSinceUs { get; private set; }
 
     public StorageMark Of(PeerId peer, Guid storageId) =>
@@ -37,14 +40,18 @@ internal sealed class Sightings
         UnstoredSinceUs ??= nowUs;
     }
 
-    /// <summary>Who has left promises nothing any more, and its id does not come back.</summary>
+    /// <summary>
+    /// Removes the peers that have left the group. They make no further promises, and their IDs are never reused.
+    /// </summary>
     public void Keep(GroupMembership membership)
     {
         foreach (PeerId peer in _marks.Keys.Where(peer => peer < membership.NextPeerId && membership.Find(peer) is null).ToArray())
             _marks.Remove(peer);
     }
 
-    /// <summary>To be stored with the next write, whatever that is for. Null: nothing new.</summary>
+    /// <summary>
+    /// Returns the marks to persist with the next write, or <see langword="null"/> if nothing has changed.
+    /// </summary>
     public IReadOnlyList<PeerSighting>? TakeUnstored()
     {
         if (UnstoredSinceUs is null)
@@ -53,7 +60,7 @@ internal sealed class Sightings
         return [.. _marks.Select(mark => new PeerSighting(mark.Key, mark.Value))];
     }
 
-    /// <summary>A write that was to hold some did not come through for certain.</summary>
+    /// <summary>Marks the record as unpersisted again after a write with an unknown outcome.</summary>
     public void StoreAgain(long nowUs)
     {
         if (_marks.Count > 0)

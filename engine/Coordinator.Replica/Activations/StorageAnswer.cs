@@ -3,11 +3,11 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What a peer has seen of the storage of the one that asks it, at any time; and the membership by which that one has
-/// asked enough.
+/// A peer's response about how far it has ever seen the requester's storage advance. It includes the membership, from
+/// which the requester determines whom else to ask.
 /// </summary>
-/// <param name="Epoch">The latest activation that it has heard; 0: none.</param>
-/// <param name="WriteSeq">The last promise that it has heard of.</param>
-/// <param name="AppliedIndex">As of which entry the membership is.</param>
+/// <param name="Epoch">The requester's latest epoch that the peer has seen, or 0 if none.</param>
+/// <param name="WriteSeq">The sequence number of the requester's last promised write that the peer has seen.</param>
+/// <param name="AppliedIndex">The log index as of which the membership is reported.</param>
 public sealed record StorageAnswer(
     long Epoch, long WriteSeq, long AppliedIndex, IReadOnlyList<PeerId> Voters, IReadOnlyList<PeerId> VotersOutgoing);

@@ -5,11 +5,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Whether an activation's storage is what it last was (rule 4): compared with the file beside the silo, and with what the
-/// other voters have seen of it. Invariant: it is over only when nobody who may have counted one of this peer's promises
-/// can know more than the storage does: all other voters have answered; or the file vouches for the storage, an election
-/// time-out has passed, and those who answer are a majority with it.
+/// Checks that an activation's storage was not rolled back (rule 4), by comparing it with the durability marker and
+/// with what the other voters have seen.
 /// </summary>
+/// <remarks>
+/// The comparison ends only when no peer that may have counted one of this peer's promises can know of a later write.
+/// That is the case when all other voters have responded. It is also the case when the marker vouches for the storage,
+/// an election timeout has passed, and the responders and this peer form a majority.
+/// </remarks>
 internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageEvidence evidence, ReplicaOptions options, long nowUs)
 {
     private readonly HashSet<PeerId> _answered = [];
@@ -17,10 +20,10 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     private JointConfig _voters = JointConfig.Empty;
     private long _votersIndex = -1;
 
-    /// <summary>The voters that have yet to answer; none while it is not known who the voters are.</summary>
+    /// <summary>The voters that have not responded yet. The list is empty while the voters are unknown.</summary>
     public IReadOnlyList<PeerId> Missing => [.. _voters.Ids().Where(peer => peer != self && !_answered.Contains(peer))];
 
-    /// <summary>Takes over who the voters are from the own state, or from a peer that has applied more.</summary>
+    /// <summary>Adopts the voters from the local state, or from a peer that has applied more entries.</summary>
     public void Learn(long appliedIndex, IReadOnlyList<PeerId> voters, IReadOnlyList<PeerId> outgoing)
     {
         if (appliedIndex <= _votersIndex)
@@ -29,14 +32,17 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
         _voters = new JointConfig(MajorityConfig.Create([.. voters]), MajorityConfig.Create([.. outgoing]));
     }
 
-    /// <param name="promised">The last promise that this peer has stored by now.</param>
-    /// <returns>What the answer says against the storage; null: nothing.</returns>
+    /// <summary>Records another peer's response.</summary>
+    /// <param name="promised">The sequence number of the last promised write that this peer has stored.</param>
+    /// <returns>
+    /// A description of the rollback that the response reveals, or <see langword="null"/> if there is none.
+    /// </returns>
     public string? Answered(PeerId from, StorageAnswer answer, long promised)
     {
         _answered.Add(from);
         Learn(answer.AppliedIndex, answer.Voters, answer.VotersOutgoing);
         return answer.WriteSeq > promised
-            ? $"The database went back in time: write {promised} of this peer is stored, and peer {from} has seen write {answer.WriteSeq}."
+            ? $"The database was rolled back: it stores write {promised} of this peer, but peer {from} has seen write {answer.WriteSeq}."
             : null;
     }
 
@@ -44,7 +50,8 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     {
         if (!evidence.AsksOthers)
             return true;
-        // Storage without a membership is a new peer's, or an old one's from when it was new: whoever speaks to it knows more.
+        // Storage without a membership belongs to a new peer, or was rolled back to when the peer was new. Any peer
+        // that contacts it knows more.
         if (!KnowsVoters)
             return false;
         if (Missing.Count == 0)
@@ -53,7 +60,7 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
             && _voters.VoteResult(peer => peer == self || _answered.Contains(peer)) == VoteResult.Won;
     }
 
-    /// <summary>Whom to ask now: each again after a while, until it has answered.</summary>
+    /// <summary>Returns the peers to query now. Each peer is queried periodically until it responds.</summary>
     public List<PeerId> ToAsk(long atUs)
     {
         List<PeerId> peers = !evidence.AsksOthers ? [] : [.. Missing.Where(peer => MayAsk(peer, atUs))];
@@ -61,8 +68,11 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
         return peers;
     }
 
-    /// <summary>A peer has been heard, voter or not: it lives, and may know of a later membership.</summary>
-    /// <returns>It is to be asked now.</returns>
+    /// <summary>
+    /// Records a message from a peer. Even a non-voter is worth querying, because it is alive and may know a later
+    /// membership.
+    /// </summary>
+    /// <returns>Whether to query the peer now.</returns>
     public bool Heard(PeerId peer, long atUs)
     {
         if (!evidence.AsksOthers || _answered.Contains(peer) || !MayAsk(peer, atUs))
@@ -76,7 +86,9 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     private bool MayAsk(PeerId peer, long atUs) =>
         !_askedUs.TryGetValue(peer, out long asked) || atUs - asked >= 2 * options.TickUs * options.HeartbeatTicks;
 
-    /// <summary>The database's own history has gone on from where the file last saw it.</summary>
+    /// <summary>
+    /// Returns whether the database's history continues from the point that the durability marker last recorded.
+    /// </summary>
     private bool FileVouches() =>
         evidence.File is { } file && file.Mark.StorageId == loaded.StorageId && loaded.Moment.Continues(file.Moment);
 }

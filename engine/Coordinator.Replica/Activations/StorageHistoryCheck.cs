@@ -4,35 +4,46 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Storage that went back in time (rule 4): each replica is a witness of the others', and compares its own before it takes
-/// part. Invariant: a new activation votes for nobody and acknowledges nothing before the comparison is over and its epoch
-/// is in the file beside the silo; what it is asked of others' storage it answers at any time, so that peers that start
-/// together don't wait for each other.
+/// Detects storage that was rolled back (rule 4). Each replica records the progress of the other peers' storage, and
+/// verifies its own storage before it participates.
 /// </summary>
+/// <remarks>
+/// A new activation does not vote or acknowledge until the comparison is complete and its epoch is in the durability
+/// marker. It responds to queries about other peers' storage at any time, so that peers that start together do not wait
+/// for each other.
+/// </remarks>
 internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, EpochChecks epochs)
 {
     private const int HeldMax = 64;
 
     private readonly WitnessRecord _record = new();
 
-    /// <summary>What came before it took part: an election that others begin meanwhile is not to be lost.</summary>
+    /// <summary>
+    /// Messages received before the replica participates. They are buffered so that an election that starts in the
+    /// meantime is not missed.
+    /// </summary>
     private List<Envelope> _held = [];
     private StorageComparison? _comparison;
 
-    /// <summary>Why the storage is an old one, until the host has been told.</summary>
+    /// <summary>The reason why the storage is outdated, held until it is reported to the host.</summary>
     private string? _alarm;
 
-    /// <summary>The storage was found to be older than it once was.</summary>
+    /// <summary>Whether the storage was found to have been rolled back.</summary>
     public bool IsOutdated { get; private set; }
 
-    /// <summary>What this replica has seen of the others' storage.</summary>
+    /// <summary>The progress of the other peers' storage that this replica has seen.</summary>
     public Sightings Sightings { get; } = new();
 
-    /// <summary>What it has seen of others is stored, what it has promised is in the file beside the silo.</summary>
+    /// <summary>
+    /// Whether all sightings of other peers are persisted and all of this peer's promises are in the durability marker.
+    /// </summary>
     public bool IsIdle => Sightings.UnstoredSinceUs is null && !epochs.HasHeardOfSuccessor && !_record.IsOnWay
         && (_comparison is null || _record.Recorded == Mark());
 
-    /// <summary>A stopped replica is another's to speak for, and one whose rows are damaged has lost what it has seen.</summary>
+    /// <summary>
+    /// Whether this replica can report on other peers' storage. A stopped replica leaves that to its successor, and a
+    /// replica with damaged rows has lost its sightings.
+    /// </summary>
     public bool IsWitness => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
 
     public void Begin(StorageEvidence evidence)
@@ -41,8 +52,11 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         _comparison = new StorageComparison(replica.Key.Peer, replica.Stored, evidence, replica.Options, replica.NowUs);
     }
 
-    /// <summary>Once a turn, until the replica takes part.</summary>
-    /// <returns>What it waits for; null: the comparison is over, and the file beside the silo is being told.</returns>
+    /// <summary>Advances the comparison. Called once per turn until the replica participates.</summary>
+    /// <returns>
+    /// A description of what the replica is waiting for, or <see langword="null"/> if the comparison is complete and
+    /// the durability marker is being updated.
+    /// </returns>
     public string? Compare()
     {
         ConfState members = replica.State.Membership.ConfState;
@@ -51,18 +65,19 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
             Ask(peer);
         epochs.AskForSuccessor();
         epochs.BeginRead();
-        // Whoever has heard of a later activation has it looked up first: either this one is fenced off, or the row is old.
+        // If a later activation was reported, read the row first. Either this activation is fenced off or the row is
+        // outdated.
         if (epochs.HasHeardOfSuccessor || !_comparison.IsOver(replica.NowUs))
         {
             return _comparison.Missing.Count == 0
-                ? "It waits for the group to speak to it: it has yet to learn who has seen its storage."
-                : $"It waits for what others have seen of its storage: {string.Join(", ", _comparison.Missing.Select(peer => $"peer {peer}"))}.";
+                ? "The peer is waiting to be contacted by the group, because it does not yet know which peers can verify its storage."
+                : $"The peer is waiting for other peers to verify its storage: {string.Join(", ", _comparison.Missing.Select(peer => $"peer {peer}"))}.";
         }
         Record(Mark());
         return null;
     }
 
-    /// <summary>The storage is older than it once was.</summary>
+    /// <summary>Records that the storage was rolled back.</summary>
     public void WentBack(string why)
     {
         _record.Judge(why);
@@ -70,10 +85,13 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         IsOutdated = true;
     }
 
-    /// <summary>The file beside the silo has it on disk.</summary>
+    /// <summary>Records that a mark is now persisted in the durability marker.</summary>
     public void Recorded(StorageMark mark) => _record.Arrived(mark);
 
-    /// <summary>In the background: with each activation, and as often as the option says while promises are made.</summary>
+    /// <summary>
+    /// Updates the durability marker in the background, once per activation and at the configured interval while the
+    /// peer makes promises.
+    /// </summary>
     public void Record()
     {
         replica.Effects.WentBack = _alarm;
@@ -87,7 +105,7 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
             Record(mark);
     }
 
-    /// <summary>What came while the storage was compared.</summary>
+    /// <summary>Removes and returns the messages that arrived during the storage comparison.</summary>
     public List<Envelope> TakeHeld()
     {
         List<Envelope> held = _held;
@@ -95,15 +113,17 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         return held;
     }
 
-    /// <summary>Hears how far the sender's storage has come, and takes what is about storage alone.</summary>
-    /// <param name="verdict">What the message says against the own storage; null: nothing.</param>
-    /// <returns>There is nothing more to do about it now.</returns>
+    /// <summary>Records the progress of the sender's storage, and handles messages that concern only storage.</summary>
+    /// <param name="verdict">
+    /// A description of the local rollback that the message reveals, or <see langword="null"/> if there is none.
+    /// </param>
+    /// <returns>Whether the message needs no further processing now.</returns>
     public bool Takes(Envelope envelope, Admission admission, out string? verdict)
     {
         verdict = null;
         MessageType type = envelope.Message.Type;
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
-        // Nobody's word counts who is not, or not with that storage, in the group.
+        // Ignore senders that are not members of the group or whose storage ID does not match.
         if (!IsWitness || admission == Admission.Foreign)
             return isOfStorage;
         if (type == MessageType.StorageQuestion)

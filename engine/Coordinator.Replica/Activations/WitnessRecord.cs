@@ -3,15 +3,15 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What the file beside the silo knows of this peer's storage (rule 4), and what it has yet to be told. Invariant: one record
-/// is on its way at a time, and a verdict stays due until one has taken it along.
+/// Tracks what the durability marker has recorded about this peer's storage (rule 4) and what remains to be written. At
+/// most one write is in flight, and a rollback verdict stays pending until a write includes it.
 /// </summary>
 internal sealed class WitnessRecord
 {
     private long _sentUs;
     private string? _verdict;
 
-    /// <summary>What is on disk there.</summary>
+    /// <summary>The mark that is persisted in the durability marker.</summary>
     public StorageMark Recorded { get; private set; }
 
     public bool IsOnWay { get; private set; }
@@ -26,14 +26,18 @@ internal sealed class WitnessRecord
         Recorded = mark;
     }
 
-    /// <summary>The storage is older than it once was.</summary>
+    /// <summary>Records the verdict that the storage was rolled back.</summary>
     public void Judge(string why) => _verdict = why;
 
-    /// <summary>Each activation is recorded at once, promises within one at most so often.</summary>
+    /// <summary>
+    /// Returns whether the marker needs an update. A new activation is recorded immediately, and its promises are
+    /// recorded at most once per interval.
+    /// </summary>
     public bool IsDue(StorageMark mark, long intervalUs, long nowUs) => mark.Epoch != Recorded.Epoch
         || (mark.WriteSeq != Recorded.WriteSeq && nowUs - _sentUs >= intervalUs);
 
-    /// <returns>Null: another one is still on its way.</returns>
+    /// <summary>Starts a marker update.</summary>
+    /// <returns>The record to write, or <see langword="null"/> if another write is still in flight.</returns>
     public StorageWitness? TrySend(StorageMark mark, DatabaseMoment moment, long nowUs)
     {
         if (IsOnWay)

@@ -3,5 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>Sees each entry as it is applied, and what came of it: for checks, which may change nothing.</summary>
+/// <summary>
+/// Observes each applied entry and its result. It is intended for invariant checks and must not modify anything.
+/// </summary>
 internal delegate void AppliedHook(in Entry entry, in ApplyResult result, ApplyEffects effects);

@@ -3,17 +3,20 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The terms of what this replica's state has applied, by the index at which each began. Invariant: what it says is
-/// committed; of what it no longer knows it says nothing. No log can be asked instead: the state outlives activations, and
-/// the log of a later one may hold, at an index long applied, what was to be replaced there.
+/// Records the terms of the applied entries by the index at which each term began. Every reported term is that of a
+/// committed entry, and the oldest terms are eventually forgotten.
 /// </summary>
+/// <remarks>
+/// The log cannot provide this information. The state outlives activations, and a later activation's log can contain an
+/// obsolete entry at an index that was applied long ago.
+/// </remarks>
 internal sealed class AppliedTerms
 {
     private const int RunsMax = 256;
 
     private readonly List<(long From, Term Term)> _runs = [];
 
-    /// <summary>All that is known: the state comes from a snapshot.</summary>
+    /// <summary>Restarts the record from the index and term of a snapshot.</summary>
     public void Reset(long index, Term term)
     {
         _runs.Clear();
@@ -29,7 +32,7 @@ internal sealed class AppliedTerms
         _runs.Add((index, term));
     }
 
-    /// <summary>Of an applied entry; null: no longer known.</summary>
+    /// <summary>Returns the term of an applied entry, or <see langword="null"/> if it is no longer known.</summary>
     public Term? At(long index)
     {
         for (int i = _runs.Count - 1; i >= 0; i--)

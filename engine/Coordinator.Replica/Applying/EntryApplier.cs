@@ -4,10 +4,11 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Brings the state forward: by committed entries, or by a snapshot in its place. Invariant: each entry is applied once, whatever later
-/// activations hand out again; and Raft's configuration is the state's membership between turns, unless a snapshot is being installed.
-/// </summary>
+/// <summary>Advances the replicated state by applying committed entries or installing a snapshot.</summary>
+/// <remarks>
+/// Each entry is applied once, even if a later activation delivers it again. Between turns, Raft's configuration equals
+/// the state's membership unless a snapshot is being installed.
+/// </remarks>
 internal sealed class EntryApplier(
     ReplicaContext replica, ReplicaService service, StorageHistoryCheck history, StateComparison comparison, Quiescence quiescence,
     CommandAnswers commands, WatchAnswers watches)
@@ -16,10 +17,10 @@ internal sealed class EntryApplier(
 
     public AppliedTerms Terms { get; } = new();
 
-    /// <summary>Of the last entry here that changed the membership.</summary>
+    /// <summary>The index of the last locally applied entry that changed the membership.</summary>
     public long MembershipIndex { get; private set; }
 
-    /// <summary>For checks.</summary>
+    /// <summary>An observer for invariant checks.</summary>
     public AppliedHook? Hook { get; set; }
 
     public void Apply(Message committed)
@@ -32,21 +33,24 @@ internal sealed class EntryApplier(
             replica.Raft.Step(response);
     }
 
-    /// <summary>Whether a leader's snapshot can take the place of what this replica has; if not, its service has ended.</summary>
+    /// <summary>
+    /// Returns whether this replica can install a leader's snapshot. If it cannot, the replica is taken out of service.
+    /// </summary>
     public bool MayInstall(Snapshot snapshot)
     {
         if (StopsAt(snapshot.Data))
             return false;
-        // A leader's snapshot says which group it is of; which group this peer is of, its own database says (rule 1).
+        // The snapshot identifies its own group, but the peer's database decides which group the peer belongs to (rule
+        // 1).
         GroupMembership own = replica.State.Membership;
         GroupMembership theirs = CoordinationState.ReadMembership(snapshot.Data);
         if (theirs.ClusterId == own.ClusterId && theirs.Group == own.Group)
             return true;
-        service.Halt(ServiceState.Stopped, "The leader's snapshot is of another cluster or group: this silo is configured wrongly.");
+        service.Halt(ServiceState.Stopped, "The leader's snapshot belongs to another cluster or group. This server is misconfigured.");
         return false;
     }
 
-    /// <summary>The snapshot is in force in storage.</summary>
+    /// <summary>Loads a snapshot after it has become the current snapshot in storage.</summary>
     public void Installed(PreparedSnapshot stored)
     {
         replica.Effects.SnapshotInForce = stored.Pointer;
@@ -56,10 +60,12 @@ internal sealed class EntryApplier(
         MembershipChanged();
     }
 
-    /// <summary>The state is not the one before, and what was decided between the two is not known entry by entry.</summary>
+    /// <summary>
+    /// Replaces the state. Pending commands fail, because the results of the skipped entries are unknown.
+    /// </summary>
     public void Replace(CoordinationState state)
     {
-        commands.FailAll("This replica was brought up to date by a snapshot; ask again.");
+        commands.FailAll("This replica caught up from a snapshot. Retry the request.");
         watches.ServeChanged();
         long revisionBefore = replica.State.Revision;
         replica.State = state;
@@ -67,23 +73,29 @@ internal sealed class EntryApplier(
         StateLoaded();
     }
 
-    /// <summary>All that is known of the state is what it says itself.</summary>
+    /// <summary>Discards the term history and state hashes, which do not apply to a newly loaded state.</summary>
     public void StateLoaded()
     {
         Terms.Reset(replica.State.AppliedIndex, replica.State.AppliedTerm);
         comparison.Reset();
     }
 
-    /// <summary>By an entry, by a snapshot or by an activation. A peer that is not listed has left, or is yet to join.</summary>
+    /// <summary>
+    /// Handles a membership change caused by an entry, a snapshot or an activation. A peer that is not listed has left
+    /// or has not joined yet.
+    /// </summary>
     public void MembershipChanged()
     {
         history.Sightings.Keep(replica.State.Membership);
         Guid storageId = replica.Stored.StorageId;
         if (replica.State.Membership.Find(replica.Key.Peer) is { } listed && listed.StorageId != storageId)
-            service.Halt(ServiceState.Quarantined, $"The stored storage id {storageId} is not the replicated {listed.StorageId}.");
+            service.Halt(ServiceState.Quarantined, $"The storage ID in the database ({storageId}) differs from the one in the replicated membership ({listed.StorageId}).");
     }
 
-    /// <summary>A snapshot that this replica can't take over ends its service: one of a level that its program does not support.</summary>
+    /// <summary>
+    /// Stops the replica and returns <see langword="true"/> if the snapshot's feature level is not supported by this
+    /// version.
+    /// </summary>
     public bool StopsAt(ReadOnlyMemory<byte> snapshot) => StopsAt(CoordinationState.ReadFeatureLevel(snapshot));
 
     private bool StopsAt(int level)
@@ -94,12 +106,15 @@ internal sealed class EntryApplier(
         return true;
     }
 
-    /// <summary>While it compares its storage it applies what is stored as committed.</summary>
+    /// <summary>
+    /// Whether entries are being applied. During the storage comparison, the replica applies the entries that are
+    /// stored as committed.
+    /// </summary>
     private bool IsApplying => replica.Service is ServiceState.Running or ServiceState.Comparing;
 
     private void Apply(in Entry entry)
     {
-        // After a re-activation Raft hands out again what the state, which stayed, has already applied.
+        // After a reactivation, Raft redelivers entries that the retained state has already applied.
         if (entry.Index <= replica.State.AppliedIndex || !IsApplying)
             return;
         quiescence.StayAwake();
@@ -109,7 +124,8 @@ internal sealed class EntryApplier(
             : ticket?.Command ?? Command.Parser.ParseFrom(entry.Data.Span);
         if (command?.RaiseFeatureLevel is { } raise && StopsAt(raise.Level))
             return;
-        // What it compacts is still told to those who stood in front of it; what was written before a policy, to those who might see it.
+        // Serve waiting watchers first, so that they receive changes before those are compacted or hidden by a new
+        // access policy.
         if (command is { CompactConfig: not null } or { PutAccessPolicy: not null })
             watches.ServeChanged();
         _applied.Clear();
@@ -117,7 +133,7 @@ internal sealed class EntryApplier(
         ApplyResult result = entry.Type == EntryType.Normal ? ApplyCommand(entry, command, ticket) : ApplyPeerChange(entry);
         Terms.Applied(entry.Index, entry.Term);
         replica.Activation.Snapshots.Applied(entry);
-        // The database's schema follows at the next start, which finds the level in what is stored.
+        // Take a snapshot, so that the next start finds the new level in storage and upgrades the database schema.
         if (command?.RaiseFeatureLevel is not null)
             replica.Activation.Snapshots.AskFor();
         Hook?.Invoke(entry, result, _applied);
@@ -133,13 +149,16 @@ internal sealed class EntryApplier(
     private ApplyResult ApplyCommand(in Entry entry, Command? command, CommandTicket? ticket)
     {
         ApplyResult result = replica.State.Apply(entry.Index, entry.Term, entry.Stamp, command, _applied, ticket?.UnixMs);
-        // Raft puts an empty entry in the place of a membership change that it refuses.
+        // Raft replaces a rejected membership change with an empty entry.
         return command is null && ticket is not null
             ? new ApplyResult(new CommandResult { Error = ErrorCode.PeerChangeInProgress }, 0, ErrorText.Of(ErrorCode.PeerChangeInProgress))
             : result;
     }
 
-    /// <summary>The state decides what a change makes of the membership, from the log alone; Raft's configuration follows it.</summary>
+    /// <summary>
+    /// Applies a membership change. The state computes the new membership from the log alone, and Raft's configuration
+    /// follows it.
+    /// </summary>
     private ApplyResult ApplyPeerChange(in Entry entry)
     {
         ConfChangeV2 change = entry.Type == EntryType.ConfChange

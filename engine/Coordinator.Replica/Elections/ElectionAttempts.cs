@@ -3,7 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// When this replica begins an election that Raft's own time-out would begin at another moment: at once, again soon, or later.
+/// Adjusts when this replica starts an election, compared with Raft's own timeout. It can start one immediately, retry
+/// early or wait longer.
 /// </summary>
 internal sealed class ElectionAttempts(ReplicaContext replica)
 {
@@ -13,10 +14,10 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     private long _leftUntilUs;
     private int _ticksAsking;
 
-    /// <summary>It was asked for while the replica compared its storage.</summary>
+    /// <summary>Whether an election was requested during the storage comparison and is still pending.</summary>
     public bool IsPutOff { get; private set; }
 
-    /// <summary>Now, if this replica takes part.</summary>
+    /// <summary>Starts an election now if this replica is participating.</summary>
     public void Campaign()
     {
         _leftUntilUs = 0;
@@ -25,10 +26,13 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
             replica.Raft.Campaign();
     }
 
-    /// <summary>For so long another replica is left to begin: this one votes, and asks for votes only if it is told to.</summary>
+    /// <summary>
+    /// Lets another replica start the election for the given time. This replica still votes, but campaigns only on
+    /// request.
+    /// </summary>
     public void Leave(long forUs) => _leftUntilUs = replica.NowUs + forUs;
 
-    /// <summary>Raft's tick, unless that would bring an election nearer which is left to another.</summary>
+    /// <summary>Ticks Raft, unless the election is currently left to another replica.</summary>
     public void Tick()
     {
         if (!IsLeft())
@@ -36,7 +40,10 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
         AskAgain();
     }
 
-    /// <summary>Without a leader a tick does nothing but bring the election nearer.</summary>
+    /// <summary>
+    /// Returns whether the election is still left to another replica. Without a leader, a tick only advances the
+    /// election timer, so it can be skipped.
+    /// </summary>
     private bool IsLeft()
     {
         if (replica.NowUs >= _leftUntilUs || !replica.Raft.Leader.IsNone || replica.Raft.Term != replica.Stored.HardState.Term)
@@ -45,8 +52,8 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     }
 
     /// <summary>
-    /// Others refuse a pre-vote while they trust the leader, whom they may have heard a moment later than this replica. So it is asked
-    /// for again a few times, which disturbs nobody, before another election time-out passes.
+    /// Repeats a pre-vote a few times before the next election timeout. Other peers reject a pre-vote while they trust
+    /// the leader, and they may have heard from it slightly later than this replica. Repeating a pre-vote is harmless.
     /// </summary>
     private void AskAgain()
     {

@@ -3,13 +3,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.Instances;
 
 /// <summary>
-/// Which settings the instances of applications run with, as they have reported it to the leader's silo. Nothing of it is replicated: the
-/// next leader's silo is told anew. It finds the releases that instances can't run with. Invariant: an instance that no longer
-/// reports is forgotten. Not thread-safe.
+/// Tracks which settings application instances use, as reported to the leader's silo, and detects rollouts that fail on
+/// an instance. This type is not thread-safe.
 /// </summary>
+/// <remarks>
+/// The table is not replicated, so instances report again to the next leader's silo. An instance that stops reporting
+/// is removed.
+/// </remarks>
 public sealed class InstanceTable
 {
-    /// <summary>Instances beyond that are not listed.</summary>
+    /// <summary>The maximum number of tracked instances. Additional instances are not listed.</summary>
     public const int InstancesMax = 100_000;
 
     private const int NextMsMin = 5_000;
@@ -17,10 +20,12 @@ public sealed class InstanceTable
     private const int SummariesMax = 1_000;
     private const int NamesMax = 10;
 
-    /// <summary>For a report that is on its way.</summary>
+    /// <summary>The allowance for a report that is still in transit.</summary>
     private const int LateMs = 2_000;
 
-    /// <summary>After a pause of this silo those that live can report before they are taken for gone.</summary>
+    /// <summary>
+    /// The grace period that lets live instances report after this silo was paused, before they are considered dead.
+    /// </summary>
     private const int MissedMs = 1_500;
 
     private const int SweepMs = 500;
@@ -33,8 +38,9 @@ public sealed class InstanceTable
     private long _sinceMs;
     private long _sweptMs;
 
-    /// <param name="term">In which the leader here leads.</param>
-    /// <param name="nowMs">Of a clock that only goes forward.</param>
+    /// <summary>Records an instance's report and returns the response.</summary>
+    /// <param name="term">The current term of the local leader.</param>
+    /// <param name="nowMs">The current time of a monotonic clock.</param>
     public InstanceReports Take(ReportInstance report, long term, long nowMs)
     {
         ArgumentNullException.ThrowIfNull(report);
@@ -48,7 +54,9 @@ public sealed class InstanceTable
         return Answer(nowMs);
     }
 
-    /// <inheritdoc cref="Take"/>
+    /// <summary>Returns summaries of the instances whose settings overlap a prefix.</summary>
+    /// <param name="term">The current term of the local leader.</param>
+    /// <param name="nowMs">The current time of a monotonic clock.</param>
     public InstanceReports Find(FindInstances find, long term, long nowMs)
     {
         ArgumentNullException.ThrowIfNull(find);
@@ -99,7 +107,7 @@ public sealed class InstanceTable
             {
                 _instances.Remove(late.Report.Instance);
                 foreach (InstanceRelease begun in late.Report.Releases.Where(release => release.OnTrial))
-                    Fail(late.Report, begun, "It has not been heard of since it began to run with these settings.", nowMs);
+                    Fail(late.Report, begun, "The instance has not reported since it started to use these settings.", nowMs);
             }
         }
         foreach ((string id, _) in _failed.Where(pair => nowMs - pair.Value.AtMs >= FailureKeptMs).ToList())
@@ -113,7 +121,7 @@ public sealed class InstanceTable
     {
         InstanceReports answer = new()
         {
-            // Some 400 reports a second of many instances.
+            // With many instances, this interval results in about 400 reports per second in total.
             NextMs = Math.Clamp(_instances.Count * 5 / 2, NextMsMin, NextMsMax),
             GatheredMs = nowMs - _sinceMs,
         };
@@ -129,7 +137,7 @@ public sealed class InstanceTable
     {
         public ReportInstance Report => report;
 
-        /// <summary>Its next report.</summary>
+        /// <summary>The deadline for the instance's next report.</summary>
         public long DueMs => dueMs;
 
         public long? MissedSinceMs { get; set; }
@@ -141,7 +149,7 @@ public sealed class InstanceTable
 
         public long AtMs => atMs;
 
-        /// <summary>To a silo, which drops it.</summary>
+        /// <summary>The time at which the failure was last reported to a silo, which then drops the rollout.</summary>
         public long? ToldMs { get; set; }
     }
 }

@@ -2,19 +2,23 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Notices followers that a leader hears nothing from. Invariant: one silence is reported when it has lasted 1, 2, 4, 8, …
-/// times the base, never in between, so that a peer that is down for days fills no log.
-/// </summary>
+/// <summary>Detects followers that do not respond to the leader.</summary>
+/// <remarks>
+/// An outage is reported only when it has lasted 1, 2, 4, 8, … times the base interval, so a peer that is down for days
+/// does not flood the log.
+/// </remarks>
 internal sealed class FollowerSilences(long baseUs)
 {
     private readonly Dictionary<PeerId, Watched> _followers = [];
 
-    /// <summary>As a leader begins: a silence counts from now.</summary>
+    /// <summary>Restarts the measurement when this replica becomes the leader.</summary>
     public void Reset() => _followers.Clear();
 
-    /// <param name="heardUs">When it was last heard; null: not since this leader began.</param>
-    /// <returns>What is to be reported now, if anything.</returns>
+    /// <summary>Checks one follower.</summary>
+    /// <param name="heardUs">
+    /// The time of the follower's last message, or <see langword="null"/> if it has sent none to this leader.
+    /// </param>
+    /// <returns>The warning to report now, if any.</returns>
     public ReplicaWarning? Check(PeerId follower, long? heardUs, long nowUs)
     {
         if (!_followers.TryGetValue(follower, out Watched? watched))
@@ -30,7 +34,7 @@ internal sealed class FollowerSilences(long baseUs)
         long silentUs = nowUs - watched.SinceUs;
         if (silentUs < watched.ReportAfterUs)
             return null;
-        // A loop that stood still itself reports the whole of it once.
+        // If the loop itself was paused, report the whole period only once.
         while (watched.ReportAfterUs <= silentUs)
             watched.ReportAfterUs *= 2;
         return new ReplicaWarning.FollowerSilent(follower, silentUs);

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// For people: when a restored group grants again, by the clock of the leader's silo. About the same time is told as the same one, since
-/// each change of a status is told to all silos.
+/// Computes, for display, when the grace period of a restored group ends by the clock of the leader's silo. Small
+/// changes are suppressed, because every status change is sent to all silos.
 /// </summary>
 internal sealed class HoldBackEnd(ReplicaContext replica, LogTime time)
 {
@@ -10,7 +10,9 @@ internal sealed class HoldBackEnd(ReplicaContext replica, LogTime time)
 
     private long _toldMs;
 
-    /// <returns>0: it grants, or another replica leads.</returns>
+    /// <summary>
+    /// Returns the end of the grace period, or 0 if there is no grace period or another replica is the leader.
+    /// </summary>
     public long ToUnixMs()
     {
         long untilUs = replica.State.HeldBackUntilUs;

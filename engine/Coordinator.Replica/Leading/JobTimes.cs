@@ -4,9 +4,12 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What the leader's silo takes for the time of day goes into each command about jobs, whatever its sender has put there. Applying it asks
-/// no clock: it compares two numbers in the log. So a clock that is wrong can hold a run back, and can't start it twice (rule 29).
+/// Writes the wall-clock time of the leader's silo into every job command, overwriting the sender's value.
 /// </summary>
+/// <remarks>
+/// Applying the command reads no clock and only compares values from the log. A wrong clock can therefore delay a run,
+/// but cannot start it twice (rule 29).
+/// </remarks>
 internal static class JobTimes
 {
     public static void Set(CommandTicket ticket, long unixMs)

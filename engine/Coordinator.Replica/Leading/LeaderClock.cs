@@ -2,25 +2,26 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// The leader's source of stamps (rules 10, 11). Invariant: between any two readings it advances by no more than real
-/// time does, so log time may lag but never runs ahead; a pause, a lost quorum or a stopped database stop it.
-/// </summary>
+/// <summary>The leader's source of timestamps (rules 10 and 11).</summary>
+/// <remarks>
+/// Between any two readings, the clock advances by no more than real time, so log time can lag but never runs ahead. A
+/// process pause, a lost quorum or a stalled database stops the clock.
+/// </remarks>
 internal sealed class LeaderClock(long electionTimeoutUs)
 {
     private long _readAtUs;
 
-    /// <summary>The last reading known here of a leader's clock, the own included, and that leader's term.</summary>
+    /// <summary>The last known reading of any leader's clock, including this one, and that leader's term.</summary>
     private (Term Term, long ValueUs) _known;
 
     public bool IsRunning { get; private set; }
 
     public long ValueUs { get; private set; }
 
-    /// <summary>Of the leadership that it runs, or last ran, for.</summary>
+    /// <summary>The term for which the clock is running or last ran.</summary>
     public Term Term { get; private set; }
 
-    /// <summary>A leader has told what its clock shows, in a message of its term.</summary>
+    /// <summary>Records a clock reading from a leader's message in the given term.</summary>
     public void Hear(Term term, long valueUs)
     {
         if (term >= _known.Term)
@@ -28,15 +29,21 @@ internal sealed class LeaderClock(long electionTimeoutUs)
     }
 
     /// <summary>
-    /// The last reading known here, if a log that ends with an entry of <paramref name="lastTerm"/> may go on from it; else 0.
-    /// That leader's clock was not behind anything in such a log. A later leader may have missed the reading, and then its
-    /// stamps, and the renewals that it has taken, are lower.
+    /// Returns the last known reading if a log whose last entry has <paramref name="lastTerm"/> can continue from it,
+    /// and otherwise 0.
     /// </summary>
+    /// <remarks>
+    /// The clock of that term's leader was not behind any timestamp in such a log. A later leader may have missed the
+    /// reading, in which case its timestamps and the renewals that it accepted are lower.
+    /// </remarks>
     public long KnownUs(Term lastTerm) => _known.Term == lastTerm ? _known.ValueUs : 0;
 
-    /// <param name="term">Of the leadership that begins.</param>
-    /// <param name="lastTerm">Of the last entry in the leader's own log before that.</param>
-    /// <param name="highestStampUs">In the leader's own log, uncommitted entries and snapshot included.</param>
+    /// <summary>Starts the clock for a new leadership.</summary>
+    /// <param name="term">The term of the new leadership.</param>
+    /// <param name="lastTerm">The term of the last entry in the leader's log before that term.</param>
+    /// <param name="highestStampUs">
+    /// The highest timestamp in the leader's log, including uncommitted entries and the snapshot.
+    /// </param>
     public void Start(Term term, Term lastTerm, long highestStampUs, long nowUs)
     {
         IsRunning = true;
@@ -53,8 +60,9 @@ internal sealed class LeaderClock(long electionTimeoutUs)
     }
 
     /// <summary>
-    /// The group has rested, with nothing that could become due: its time counts in full, as it shortens nobody's lease.
-    /// Before the first stamp after the rest, or it would shorten that one's.
+    /// Advances the clock by the full duration of a quiesced period. This shortens no lease, because nothing could
+    /// expire during that period. It must be called before the next timestamp is issued, or it would shorten the lease
+    /// that this timestamp starts.
     /// </summary>
     public void Resume(long nowUs)
     {
@@ -62,8 +70,11 @@ internal sealed class LeaderClock(long electionTimeoutUs)
         _readAtUs = Math.Max(_readAtUs, nowUs);
     }
 
-    /// <param name="quorumHeardUs">When a quorum last answered this leader.</param>
-    /// <param name="oldestAppendUs">When the oldest append without a quorum was made; null if there is none.</param>
+    /// <summary>Advances the clock unless the quorum is unresponsive or an append is stalled.</summary>
+    /// <param name="quorumHeardUs">The time at which a quorum last responded to this leader.</param>
+    /// <param name="oldestAppendUs">
+    /// The time of the oldest uncommitted append, or <see langword="null"/> if there is none.
+    /// </param>
     public void Advance(long nowUs, long quorumHeardUs, long? oldestAppendUs)
     {
         long elapsedUs = Math.Clamp(nowUs - _readAtUs, 0, electionTimeoutUs);

@@ -2,15 +2,18 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>What a leader notices that an operator should know of. A follower expects to hear little, and has an election for silence.</summary>
+/// <summary>
+/// Produces operator warnings about conditions that a leader observes. Followers need none, because they respond to an
+/// unresponsive leader with an election.
+/// </summary>
 internal sealed class LeaderWarnings(ReplicaContext replica, HeardPeers peers)
 {
     private readonly FollowerSilences _silences = new(2 * replica.Options.ElectionTimeoutUs);
 
-    /// <summary>As a leader begins, or wakes: a silence counts from now.</summary>
+    /// <summary>Restarts the measurement of unresponsive followers when the leader is elected or wakes.</summary>
     public void Reset() => _silences.Reset();
 
-    /// <summary>Once a tick.</summary>
+    /// <summary>Checks for late heartbeats and unresponsive followers. Called once per tick.</summary>
     public void Tick(long sinceLastTickUs)
     {
         if (!replica.IsLeader)

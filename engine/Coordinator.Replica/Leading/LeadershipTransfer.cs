@@ -3,16 +3,21 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Leadership that is handed to another voter: as an operator wishes, or because the own storage doesn't keep up. Nothing is proposed
-/// meanwhile, and a successor that does not take it is waited for for an election time-out. Invariant: an operator's wish holds writes
-/// up for at most half of the time, however often it is repeated.
+/// Transfers leadership to another voter, either on an operator's request or because the local storage cannot keep up.
 /// </summary>
+/// <remarks>
+/// Nothing is proposed during a transfer, and the leader waits up to an election timeout for the successor. Operator
+/// requests block writes for at most half of the time, no matter how often they are repeated.
+/// </remarks>
 internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall stall)
 {
-    /// <summary>When the last wish was followed, and in which term.</summary>
+    /// <summary>The term and time of the last transfer that an operator's request started.</summary>
     private (Term Term, long AtUs) _followed;
 
-    /// <summary>Nothing happens while the peer lags far behind: whoever wishes it asks again.</summary>
+    /// <summary>
+    /// Requests a transfer to a peer. The request is ignored while that peer is far behind, and the caller must repeat
+    /// it.
+    /// </summary>
     public void Ask(PeerId to)
     {
         RawNode raft = replica.Raft;
@@ -26,7 +31,9 @@ internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall st
         raft.TransferLeader(to);
     }
 
-    /// <summary>To the voter whose log reaches furthest; Raft gives up by itself if that one does not take it.</summary>
+    /// <summary>
+    /// Transfers leadership to the most up-to-date voter. Raft aborts the transfer if that voter does not take over.
+    /// </summary>
     public void ToFurthest()
     {
         if (!replica.Raft.LeadTransferee.IsNone)
@@ -41,7 +48,7 @@ internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall st
             replica.Raft.TransferLeader(best.Peer);
     }
 
-    /// <summary>Once a tick: a leader that can store nothing lets another one lead.</summary>
+    /// <summary>Transfers leadership if the leader's storage is stalled. Called once per tick.</summary>
     public void WatchStorage(long sinceLastTickUs)
     {
         if (!replica.IsLeader || !stall.TryTransfer(sinceLastTickUs))

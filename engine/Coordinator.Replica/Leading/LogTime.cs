@@ -4,28 +4,29 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Log time between the entries (rules 10 and 11). An idle leader writes no stamps (rule 12), so each of its messages tells
-/// what its clock shows, and whoever leads next goes on from there.
+/// Tracks log time between entries (rules 10 and 11). An idle leader writes no timestamps (rule 12), so each of its
+/// messages carries its clock reading, and the next leader continues from that reading.
 /// </summary>
 internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 {
     private readonly LeaderClock _clock = new(replica.Options.ElectionTimeoutUs);
 
-    /// <summary>The leader's appends, oldest first, since the last one that is committed.</summary>
+    /// <summary>The leader's uncommitted appends, oldest first.</summary>
     private readonly Queue<(long LastIndex, long SinceUs)> _appendTimes = new();
 
-    /// <summary>This replica leads, and its clock gives the stamps.</summary>
+    /// <summary>Whether this replica is the leader and its clock supplies the timestamps.</summary>
     public bool IsRunning => _clock.IsRunning;
 
-    /// <summary>Of a leader: the next stamp.</summary>
+    /// <summary>On a leader, the next timestamp.</summary>
     public long StampUs => _clock.ValueUs;
 
     /// <summary>
-    /// For answers: how late it is, though the last entry may be old. A follower knows what its leader has told last.
+    /// The current log time for responses, which can be later than the last entry. A follower uses the last reading
+    /// from its leader.
     /// </summary>
     public long NowUs => _clock.IsRunning ? _clock.ValueUs : _clock.KnownUs(replica.Raft.LastTerm);
 
-    /// <summary>As leadership begins.</summary>
+    /// <summary>Starts the clock when this replica becomes the leader.</summary>
     public void Start()
     {
         _appendTimes.Clear();
@@ -34,10 +35,13 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 
     public void Stop() => _clock.Stop();
 
-    /// <summary>The group has rested.</summary>
+    /// <summary>Resumes the clock after the group was quiesced.</summary>
     public void Resume() => _clock.Resume(replica.NowUs);
 
-    /// <summary>First in a turn's end: what leaves in it, and what is proposed, is as of now.</summary>
+    /// <summary>
+    /// Advances the clock. This runs first at the end of a turn, so that the turn's messages and proposals carry the
+    /// current time.
+    /// </summary>
     public void Advance()
     {
         if (!replica.IsLeader || !_clock.IsRunning)
@@ -49,14 +53,14 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 
     public void Appended(long index) => _appendTimes.Enqueue((index, replica.NowUs));
 
-    /// <summary>To be told with the message; 0: nothing.</summary>
+    /// <summary>Returns the clock reading to send with a message, or 0 for none.</summary>
     public long ToTellWith(Message message) => _clock.IsRunning && message.Term == _clock.Term && IsFromLeader(message.Type)
         ? _clock.ValueUs
         : 0;
 
     /// <summary>
-    /// After Raft has heard it: the entries that it brings are of its leader's log, and only who has one of that term may go on
-    /// from that leader's clock.
+    /// Records the clock reading in a leader's message. This must run after Raft has processed the message, because a
+    /// replica can continue from that clock only if its log ends with an entry of that leader's term.
     /// </summary>
     public void Hear(Envelope envelope)
     {
@@ -68,10 +72,13 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
         type is MessageType.App or MessageType.Heartbeat or MessageType.Snap or MessageType.TimeoutNow;
 
     /// <summary>
-    /// Of the whole own log, uncommitted entries and snapshot included (rule 10). Keep-alives carry no stamp, but say as of when
-    /// they are: after a restart of all peers that may be the latest that is known. Only the last entry that tells a time counts for that.
-    /// A keep-alive of a session that had ended leaves no trace in the state, so a leader that had applied it may have begun below it.
+    /// Returns the highest timestamp in the local log, including uncommitted entries and the snapshot (rule 10).
     /// </summary>
+    /// <remarks>
+    /// Keep-alives have no timestamp but carry an as-of time, which can be the latest known time after all peers
+    /// restart. An as-of time counts only if it is in the last entry that carries a time. A keep-alive for an ended
+    /// session leaves no trace in the state, so a leader that applied it may have started at an earlier time.
+    /// </remarks>
     private long HighestStampUs()
     {
         long highest = Math.Max(replica.State.LogTimeUs, replica.State.LastKeptAliveUs());
@@ -89,7 +96,9 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
         ? Command.Parser.ParseFrom(entry.Data.Span).KeepAlive?.AsOfUs ?? 0
         : 0;
 
-    /// <summary>Of the last entry in the own log that a leader of <paramref name="term"/> has found there.</summary>
+    /// <summary>
+    /// Returns the term of the last local entry that precedes the entries of <paramref name="term"/>.
+    /// </summary>
     private Term LastTermBefore(Term term)
     {
         RawNode raft = replica.Raft;

@@ -6,14 +6,14 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Gathers the commands and keep-alives of a turn, and proposes them at its end. Invariant: keep-alives that waited go before any stamp
-/// that could end their sessions (rule 11).
+/// Collects the commands and keep-alives of a turn and proposes them when the turn ends. Pending keep-alives are always
+/// proposed before any timestamp that could expire their sessions (rule 11).
 /// </summary>
 internal sealed class Proposer(
     ReplicaContext replica, LogTime time, CommandAnswers answers, CommandChecks checks, LeadershipTransfer transfer,
     PeerChangeRequests peerChanges, FeatureLevelRaises raises)
 {
-    /// <summary>With the longest names their entry has about half a megabyte.</summary>
+    /// <summary>With the longest names, an entry with this many renewals is about half a megabyte.</summary>
     private const int SharedRenewalsMax = 1_000;
 
     private readonly List<CommandTicket> _commands = [];
@@ -43,7 +43,7 @@ internal sealed class Proposer(
 
     public void Add(KeepAliveTicket ticket)
     {
-        // The gathered entry names no one, so it is here that nobody keeps another one's session alive.
+        // The batched entry carries no identities, so session ownership must be checked here.
         if (replica.IsLeader && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
         {
             answers.Refuse(ticket, ErrorCode.PermissionDenied);
@@ -54,7 +54,7 @@ internal sealed class Proposer(
         _keepAlives.Add(ticket);
     }
 
-    /// <summary>This replica begins to lead.</summary>
+    /// <summary>Resets the proposer when this replica becomes the leader.</summary>
     public void BeginAnew() => _proposedStampUs = 0;
 
     public void Propose()
@@ -74,7 +74,10 @@ internal sealed class Proposer(
         raises.Propose();
     }
 
-    /// <summary>This replica does not lead, or does not run: nothing that was gathered was proposed.</summary>
+    /// <summary>
+    /// Rejects all collected requests, because this replica is not the leader or is out of service. None of them was
+    /// proposed.
+    /// </summary>
     public void Refuse()
     {
         ErrorCode code = Refusals.CodeOf(replica.Service);
@@ -91,7 +94,7 @@ internal sealed class Proposer(
     private void ProposeCommandsAndTime()
     {
         bool endsSomething = replica.State.NextDueUs <= time.StampUs;
-        // The entry that ends it may be on its way already; the next stamp may end more.
+        // An entry that expires the due item may already be in flight, but the next timestamp could expire more.
         bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
         bool hurries = due || (endsSomething && _commands.Count > 0);
         CommandTicket[] shared = TakeSharedRenewals();
@@ -109,12 +112,14 @@ internal sealed class Proposer(
             ProposeAdvanceTime();
     }
 
-    /// <summary>Renewals that change nothing but when their leases end need no entries of their own.</summary>
+    /// <summary>
+    /// Removes and returns the renewals that only extend their leases, because these can share one entry.
+    /// </summary>
     private CommandTicket[] TakeSharedRenewals()
     {
         if (_commands.Count < replica.Options.SharedRenewalsMin || replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
             return [];
-        // Those at the front alone: a renewal must not pass a release or a policy that was asked for before it.
+        // Take only leading renewals, because a renewal must not overtake an earlier release or policy change.
         CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(SharedRenewalsMax)];
         if (shared.Length < replica.Options.SharedRenewalsMin)
             return [];
@@ -122,8 +127,10 @@ internal sealed class Proposer(
         return shared;
     }
 
-    /// <param name="renewed">Leases that the stamps of their own renewals could end.</param>
-    /// <param name="shared">Renewals that this entry answers.</param>
+    /// <param name="renewed">
+    /// The leases that the timestamps of their own renewal entries could otherwise expire.
+    /// </param>
+    /// <param name="shared">The renewals that this entry completes.</param>
     private void ProposeKeepAlives(RenewLease[] renewed, CommandTicket[] shared)
     {
         var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
@@ -179,7 +186,10 @@ internal sealed class Proposer(
         return result;
     }
 
-    /// <summary>For what <see cref="MustGetThrough"/>: so much more than <see cref="ReplicaOptions.UncommittedBytesMax"/> may wait for a quorum.</summary>
+    /// <summary>
+    /// The number of uncommitted bytes beyond <see cref="ReplicaOptions.UncommittedBytesMax"/> that keep-alives and
+    /// <see cref="MustGetThrough"/> commands can use.
+    /// </summary>
     private long Reserve => replica.Options.UncommittedBytesMax / 4;
 
     private void RefuseWhatDoesNotFit(long room) => _commands.RemoveAll(ticket =>
@@ -194,20 +204,28 @@ internal sealed class Proposer(
         return !fits;
     });
 
-    /// <summary>Others wait for what it gives back, or its caller loses what it keeps: it is not crowded out by what asks for more.</summary>
+    /// <summary>
+    /// Returns whether a command has priority under overload. Such a command either releases something that others wait
+    /// for, or renews something that its caller would otherwise lose.
+    /// </summary>
     private static bool MustGetThrough(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
         or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
         or Command.OperationOneofCase.HandOver or Command.OperationOneofCase.ForceRelease or Command.OperationOneofCase.ReleaseLease
         or Command.OperationOneofCase.RenewLease;
 
-    /// <summary>
-    /// It went on from a reading that only those know who have heard the leader before. Unless the log has it, all that it says is
-    /// lost when a peer leads next that has just been restarted; and where that happens again and again, nothing ever becomes due.
-    /// </summary>
+    /// <summary>Returns whether the leader's starting time still has to be written to the log.</summary>
+    /// <remarks>
+    /// The leader continued from a clock reading that only the peers who heard the previous leader know. Unless the log
+    /// records it, that time is lost if a freshly restarted peer leads next. If that happened repeatedly, nothing would
+    /// ever expire.
+    /// </remarks>
     private bool IsStartUnwritten() =>
         _proposedStampUs == 0 && replica.State.NextDueUs != long.MaxValue && time.StampUs > replica.State.LogTimeUs;
 
-    /// <summary>Something is due and nothing else carries the time (rule 12).</summary>
+    /// <summary>
+    /// Proposes an entry that only advances log time, because something is due and no other entry carries the time
+    /// (rule 12).
+    /// </summary>
     private void ProposeAdvanceTime()
     {
         long unixMs = replica.State.FeatureLevel >= FeatureLevels.TimesOfDay ? replica.UnixMs : 0;

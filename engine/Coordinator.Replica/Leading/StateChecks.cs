@@ -4,30 +4,34 @@ using Coordinator.Raft.Quorum;
 
 namespace Coordinator.Replica;
 
-/// <summary>The hash that a replica's state had at a CheckState entry; index 0: none.</summary>
+/// <summary>The hash of a replica's state at a CheckState entry. An index of 0 means that there is none.</summary>
 internal readonly record struct CheckMarker(long Index, ulong Hash);
 
-/// <summary>
-/// When replicas compare their states, and what came of it (rule 9). Invariant: the marker is of this replica's own
-/// state as it applied that entry; it is not part of the state, and goes with it.
-/// </summary>
+/// <summary>Schedules the state comparisons between replicas and evaluates their results (rule 9).</summary>
+/// <remarks>
+/// The marker describes this replica's own state when it applied the check entry. The marker is not replicated, and is
+/// discarded when the state is replaced.
+/// </remarks>
 internal sealed class StateChecks(ReplicaOptions options)
 {
-    /// <summary>A comparison walks over more than a hundred times as many in a microsecond.</summary>
+    /// <summary>
+    /// The byte budget per microsecond of interval. A comparison hashes more than a hundred times as many bytes per
+    /// microsecond.
+    /// </summary>
     private const long BytesPerUs = 10;
 
     private long _lastIndex;
     private long _lastUs;
 
-    /// <summary>Of this replica, for the group's leader.</summary>
+    /// <summary>This replica's report for the group's leader.</summary>
     public PeerReport Report { get; private set; } = new(options.SupportedLevel, 0, 0);
 
     public CheckMarker Marker => new(Report.CheckIndex, Report.CheckHash);
 
-    /// <summary>At the last comparison no hash was a majority's.</summary>
+    /// <summary>Whether no hash had a majority in the last comparison.</summary>
     public bool IsDisputed { get; private set; }
 
-    /// <summary>The state is another one than before: what was remembered of that says nothing about this.</summary>
+    /// <summary>Discards the marker after the state was replaced, because it describes the old state.</summary>
     public void Reset(long appliedIndex, long nowUs)
     {
         Report = Report with { CheckIndex = 0, CheckHash = 0 };
@@ -35,20 +39,29 @@ internal sealed class StateChecks(ReplicaOptions options)
         _lastUs = nowUs;
     }
 
-    /// <summary>An idle group proposes nothing: a check is not due for its own sake (rule 12).</summary>
-    /// <param name="bytes">That a comparison walks over: it takes a hundredth of the time at most, however many there are.</param>
+    /// <summary>
+    /// Returns whether a comparison is due. Time alone never makes one due, so an idle group proposes nothing (rule
+    /// 12).
+    /// </summary>
+    /// <param name="bytes">
+    /// The number of bytes that a comparison hashes. The interval grows with it, so comparisons take at most 1% of the
+    /// time.
+    /// </param>
     public bool IsDue(long appliedIndex, long nowUs, long bytes) =>
         appliedIndex - _lastIndex >= options.CheckEntries && nowUs - _lastUs >= Math.Max(options.CheckIntervalUs, bytes / BytesPerUs);
 
-    /// <summary>As <see cref="IsDue"/>, now or by time alone.</summary>
+    /// <summary>Returns whether <see cref="IsDue"/> is true now or will become true without further entries.</summary>
     public bool WillBeDue(long appliedIndex) => appliedIndex - _lastIndex >= options.CheckEntries;
 
     /// <summary>
-    /// What the leader lays down about the last check: the hash that a majority of the voters have reported for it, in a
-    /// joint configuration a majority of both halves. Its own counts as one, so that a leader whose state is wrong finds
-    /// itself in the minority; without a majority it lays down nothing, and nobody goes.
+    /// Determines the verified hash of the last check, which is the hash that a majority of voters reported (of both
+    /// halves in a joint configuration).
     /// </summary>
-    /// <param name="markerOf">What the voter has reported, this replica included.</param>
+    /// <remarks>
+    /// The leader's own hash counts as one vote, so a leader with a corrupt state finds itself in the minority. Without
+    /// a majority, no hash is verified and no replica is quarantined.
+    /// </remarks>
+    /// <param name="markerOf">Returns the marker that a voter reported, including this replica.</param>
     public CheckState Judge(JointConfig voters, Func<PeerId, CheckMarker> markerOf)
     {
         CheckMarker[] markers = [.. voters.Ids().Select(markerOf)];
@@ -61,13 +74,13 @@ internal sealed class StateChecks(ReplicaOptions options)
                 return new CheckState { VerifiedIndex = last, VerifiedHash = hash };
             }
         }
-        // Fewer answers than a majority say nothing: those are late or down.
+        // Reports from less than a majority are inconclusive, because the other voters are late or down.
         IsDisputed |= last != 0 && HasMajority(voters, peer => markerOf(peer).Index == last);
         return new CheckState();
     }
 
-    /// <summary>Takes over a CheckState entry that has just been applied.</summary>
-    /// <returns>False: what a majority has found is not what this replica had.</returns>
+    /// <summary>Processes a CheckState entry that was just applied.</summary>
+    /// <returns><see langword="false"/> if this replica's hash differed from the majority's.</returns>
     public bool Applied(CheckState check, long index, ulong hash, long nowUs)
     {
         bool differs = check.VerifiedIndex != 0 && check.VerifiedIndex == Marker.Index && check.VerifiedHash != Marker.Hash;

@@ -6,31 +6,33 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The replicas compare their states by hashes in the log (rule 9): the leader proposes it, and each finds out whether its own is the
-/// majority's.
+/// Compares the replicas' states through hashes in the log (rule 9). The leader proposes a check, and each replica
+/// verifies that its hash matches the majority's.
 /// </summary>
 internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, StateChecks checks, LogTime time)
 {
-    /// <summary>The index of the last proposal made here; until that is applied there is no other.</summary>
+    /// <summary>
+    /// The index of the last check that this replica proposed. No other check is proposed until that entry is applied.
+    /// </summary>
     private long _proposedIndex;
 
-    /// <summary>It leads, and nobody can tell which state is right.</summary>
+    /// <summary>Whether this replica is the leader and no state hash had a majority.</summary>
     public bool IsDisputed => replica.IsLeader && checks.IsDisputed;
 
-    /// <summary>A comparison is due, or will be in a while.</summary>
+    /// <summary>Whether a comparison is due now or will be after some time.</summary>
     public bool IsPending => IsKnownToAll && checks.WillBeDue(replica.State.AppliedIndex);
 
-    /// <summary>This replica begins to lead.</summary>
+    /// <summary>Resets the pending check when this replica becomes the leader.</summary>
     public void BeginAnew() => _proposedIndex = 0;
 
-    /// <summary>The state is another one than before.</summary>
+    /// <summary>Resets the checks after the state was replaced.</summary>
     public void Reset() => checks.Reset(replica.State.AppliedIndex, replica.NowUs);
 
     public void ProposeIfDue()
     {
         RawNode raft = replica.Raft;
         CoordinationState state = replica.State;
-        // An earlier leader's proposal may still be in the log: only when all before the own term is applied is there none.
+        // A previous leader's check may still be in the log until all entries before the current term are applied.
         bool isSettled = raft.IsLeader && raft.CommittedInCurrentTerm && state.AppliedIndex >= raft.CommitIndex;
         if (!isSettled || _proposedIndex > state.AppliedIndex)
             return;
@@ -38,7 +40,10 @@ internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, 
             Propose(new Command { CheckState = Judge() });
     }
 
-    /// <returns>What a majority has found against this replica's state; null: nothing.</returns>
+    /// <summary>Processes an applied check.</summary>
+    /// <returns>
+    /// A description of how this replica's state differs from the majority's, or <see langword="null"/> if it does not.
+    /// </returns>
     public string? Applied(CheckState check, long index)
     {
         if (!IsKnownToAll)
@@ -47,8 +52,7 @@ internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, 
         bool agrees = checks.Applied(check, index, replica.State.ContentsHash(), replica.NowUs);
         return agrees
             ? null
-            : $"The state at entry {before.Index} has the hash {before.Hash:x16} here and {check.VerifiedHash:x16} on a majority: "
-                + "this replica's storage was changed or damaged. Replace this peer.";
+            : $"The state at entry {before.Index} has the hash {before.Hash:x16} on this replica but {check.VerifiedHash:x16} on the majority. This replica's storage was modified or damaged. Replace this peer.";
     }
 
     private bool IsKnownToAll => replica.State.FeatureLevel >= FeatureLevels.StateHashInLog;

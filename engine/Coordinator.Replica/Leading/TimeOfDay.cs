@@ -4,14 +4,17 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What the leader's silo takes for the time of day goes into each command, whatever its sender has put there: so all replicas show people the
-/// same times. Nothing is decided by it.
+/// Writes the wall-clock time of the leader's silo into every command, overwriting the sender's value, so that all
+/// replicas display the same times. No decision depends on this time.
 /// </summary>
 internal static class TimeOfDay
 {
     private const int FieldBytesMax = 11;
 
-    /// <summary>The field is added behind the rest, which costs less than to write it all again: of a field that comes twice the last one counts.</summary>
+    /// <summary>
+    /// Appends the time field to the serialized command, which is cheaper than serializing it again. If a field occurs
+    /// twice, Protobuf uses the last value.
+    /// </summary>
     public static void Set(CommandTicket ticket, long unixMs)
     {
         Span<byte> field = stackalloc byte[FieldBytesMax];
@@ -24,7 +27,7 @@ internal static class TimeOfDay
         byte[] payload = new byte[ticket.Payload.Length + length];
         ticket.Payload.Span.CopyTo(payload);
         field[..length].CopyTo(payload.AsSpan(ticket.Payload.Length));
-        // Not in the command itself: whoever has sent that may send the same one to the next leader.
+        // Do not modify the command, because its sender may send the same instance to the next leader.
         ticket.UnixMs = unixMs;
         ticket.Propose(ticket.Command, payload);
     }

@@ -4,10 +4,12 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Confirmed upgrades, at the group's leader. Only an operator's word raises the level: until then every silo may go back to the program
-/// before. Whoever can't apply the level would stop, so each member is asked first (rule 25).
-/// </summary>
+/// <summary>Handles upgrade confirmations on the group's leader.</summary>
+/// <remarks>
+/// Only an operator's confirmation raises the feature level. Until then, every silo can be downgraded to the previous
+/// version. A member that does not support the new level would stop, so the leader first checks every member's report
+/// (rule 25).
+/// </remarks>
 internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peers, CommandAnswers answers)
 {
     private readonly List<CommandTicket> _tickets = [];
@@ -18,7 +20,7 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     public void Propose()
     {
-        // Who has just begun to lead hears all within a heartbeat or two.
+        // A new leader hears from all live members within one or two heartbeats, so wait for them.
         if (_tickets.Count == 0
             || (MemberWhere(peer => !peers.AnswersNow(peer)) is not null && replica.NowUs < AskedUs(_tickets[0]) + replica.Options.ElectionTimeoutUs))
         {
@@ -46,7 +48,9 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
         _tickets.Clear();
     }
 
-    /// <summary>The highest level that every member supports; 0: one of them has not been heard.</summary>
+    /// <summary>
+    /// Returns the highest level that all members support, or 0 if a member has not reported its level.
+    /// </summary>
     public int LevelOfAll()
     {
         int level = replica.Options.SupportedLevel;
@@ -59,21 +63,24 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     private string? RefusalOf(int level)
     {
-        // Whoever is down may come back with another program than it had.
+        // A member that is down could restart with a different version.
         if (MemberWhere(peer => !peers.AnswersNow(peer) || peers.ReportOf(peer) is null) is { } silent)
-            return $"{NameOf(silent)} does not answer: nobody knows what its program supports.";
+            return $"{NameOf(silent)} is not responding, so its supported feature level is unknown.";
         return MemberWhere(peer => peers.ReportOf(peer)!.SupportedLevel < level) is { } behind
-            ? $"{NameOf(behind)} supports feature level {peers.ReportOf(behind)!.SupportedLevel}, not {level}: upgrade it first."
+            ? $"{NameOf(behind)} supports feature level {peers.ReportOf(behind)!.SupportedLevel}, but level {level} is required. Upgrade it first."
             : null;
     }
 
     private string NameOf(PeerId peer) =>
         replica.State.Membership.Find(peer)?.Silo is { Length: > 0 } silo ? $"Peer {peer} ({silo})" : $"Peer {peer}";
 
-    /// <summary>If so, whoever joins has not been asked what it supports.</summary>
+    /// <summary>
+    /// Returns whether a membership change is pending. In that case, the supported level of a joining peer has not been
+    /// checked.
+    /// </summary>
     private bool IsMembershipChanging() => replica.UnappliedEntries().Any(entry => entry.Type != EntryType.Normal);
 
-    /// <summary>Null: none is so.</summary>
+    /// <summary>Returns the first member that matches a predicate, or <see langword="null"/> if none does.</summary>
     private PeerId? MemberWhere(Func<PeerId, bool> isSo)
     {
         foreach (PeerId peer in Members())
@@ -84,6 +91,6 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
         return null;
     }
 
-    /// <summary>Learners and both halves of a joint configuration included.</summary>
+    /// <summary>Returns all members, including learners and both halves of a joint configuration.</summary>
     private IEnumerable<PeerId> Members() => Memberships.Lists(replica.State.Membership.ConfState).SelectMany(list => list);
 }

@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What this replica has heard of the others: which activation speaks, when it last did, and what it has reported of itself.
-/// Invariant: a report is of the peer's latest activation.
+/// Tracks each other peer's current activation, the time of its last message and its latest report. A stored report is
+/// always from the peer's latest activation.
 /// </summary>
 internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 {
@@ -17,10 +17,10 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 
     public Admission Judge(Envelope envelope) => _activations.Judge(envelope, replica.State.Membership);
 
-    /// <summary>0: none was heard.</summary>
+    /// <summary>Returns the latest known epoch of a peer, or 0 if none is known.</summary>
     public long EpochOf(PeerId peer) => _activations.EpochOf(peer);
 
-    /// <summary>A later activation of the peer speaks.</summary>
+    /// <summary>Records a newer activation of a peer and discards the report of the previous one.</summary>
     public void BegunAnew(PeerId peer, long epoch)
     {
         _activations.Record(peer, epoch);
@@ -29,7 +29,7 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 
     public void Reported(Envelope envelope) => _reports[envelope.From] = envelope.Report;
 
-    /// <summary>In the own term.</summary>
+    /// <summary>Records a message of the current term.</summary>
     public void Heard(Envelope envelope)
     {
         _heardUs[envelope.From] = replica.NowUs;
@@ -38,7 +38,9 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
             LeadersCommitIndex = envelope.CommitIndex;
     }
 
-    /// <summary>This replica leads: each voter is taken for one that answers, until it has had the time to.</summary>
+    /// <summary>
+    /// Handles this replica's election. Every voter is assumed to be responsive until it has had time to respond.
+    /// </summary>
     public void Elected()
     {
         _unheardSinceElection.Clear();
@@ -50,22 +52,31 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
         }
     }
 
-    /// <summary>This replica has been activated again.</summary>
+    /// <summary>Clears the message times after this replica was reactivated.</summary>
     public void ForgetTimes() => _heardUs.Clear();
 
-    /// <summary>Null: not in this activation.</summary>
+    /// <summary>
+    /// Returns the time of a peer's last message, or <see langword="null"/> if there was none during this activation.
+    /// </summary>
     public long? HeardUs(PeerId peer) => _heardUs.TryGetValue(peer, out long heardUs) ? heardUs : null;
 
     public bool AnswersNow(PeerId peer) => peer == replica.Key.Peer
         || (HeardUs(peer) is { } heardUs && replica.NowUs - heardUs <= replica.Options.ElectionTimeoutUs);
 
-    /// <summary>It answers now, and is not only taken for one that does by a leader that has just been elected.</summary>
+    /// <summary>
+    /// Returns whether a peer has actually responded recently, and is not only assumed responsive by a newly elected
+    /// leader.
+    /// </summary>
     public bool IsKnownToAnswer(PeerId peer) => AnswersNow(peer) && !_unheardSinceElection.Contains(peer);
 
-    /// <summary>The latest moment since which a quorum of voters has answered this replica in its term.</summary>
+    /// <summary>
+    /// Returns the latest time since which a quorum of voters has responded to this replica in its term.
+    /// </summary>
     public long QuorumHeardUs() => replica.Raft.Configuration.Voters.CommittedIndex(
         peer => peer == replica.Key.Peer ? replica.NowUs : _heardUs.TryGetValue(peer, out long heard) ? heard : long.MinValue / 2);
 
-    /// <summary>Null: its present activation has not been heard.</summary>
+    /// <summary>
+    /// Returns a peer's report, or <see langword="null"/> if its current activation has not sent one.
+    /// </summary>
     public PeerReport? ReportOf(PeerId peer) => peer == replica.Key.Peer ? checks.Report : _reports.GetValueOrDefault(peer);
 }

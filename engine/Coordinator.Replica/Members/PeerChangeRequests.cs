@@ -4,10 +4,11 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Asked-for changes of the group's peers, at its leader. What only a leader can tell is decided here: who answers, and how far each has
-/// come. Whether a change fits the membership is decided where it is applied.
-/// </summary>
+/// <summary>Handles membership change requests on the group's leader.</summary>
+/// <remarks>
+/// This type checks what only the leader knows, which is whether peers respond and how far they have caught up. Whether
+/// a change is valid for the membership is decided when it is applied.
+/// </remarks>
 internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandAnswers answers)
 {
     private readonly List<CommandTicket> _tickets = [];
@@ -46,15 +47,21 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
             if (one.ChangeCase == PeerChange.ChangeOneofCase.Promote && !HasCaughtUp(new PeerId(one.Promote)))
                 return ErrorCode.PeerNotCaughtUp;
         }
-        // A voter that is to be added empty has nothing to answer with yet; then the others have to be enough.
+        // A voter that is added with empty storage cannot respond yet, so the other voters must form a majority.
         return VotersAfter(change) is not { } voters || AreMost(voters, peers.AnswersNow) ? null : ErrorCode.QuorumAtRisk;
     }
 
-    /// <summary>A new leader can't tell a slow voter from a dead one yet. That lasts for an election time-out at most.</summary>
+    /// <summary>
+    /// Returns whether the change must wait, because a new leader cannot yet distinguish a slow voter from a dead one.
+    /// This lasts for at most an election timeout.
+    /// </summary>
     private bool NeedsUnheardVoters(CommandTicket ticket) =>
         VotersAfter(ticket.Command.ChangePeers) is { } voters && AreMost(voters, peers.AnswersNow) && !AreMost(voters, peers.IsKnownToAnswer);
 
-    /// <summary>Null: they stay as they are, so the change puts no quorum at risk.</summary>
+    /// <summary>
+    /// Returns the voters after a change, or <see langword="null"/> if they do not change and the quorum is therefore
+    /// not at risk.
+    /// </summary>
     private IReadOnlyList<PeerId>? VotersAfter(ChangePeers change)
     {
         (GroupMembership? next, _, _) = PeerChanges.Apply(replica.State.Membership, change);

@@ -2,14 +2,15 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// A Raft message with the activation that speaks (rule 5). <see cref="ReceiverEpoch"/> names the activation that it is
-/// for: an answer to an earlier activation is dropped, or a late grant for a log that the candidate no longer has would
-/// elect it; and whoever hears that a later activation of its own exists has been fenced off.
-/// </summary>
-/// <param name="Epoch">Of the sender's activation.</param>
-/// <param name="ReceiverEpoch">The latest activation of the receiver that the sender has heard; 0: none yet.</param>
-/// <param name="Report">Of the sender, whatever the message.</param>
+/// <summary>A Raft message together with the identity of the sending activation (rule 5).</summary>
+/// <remarks>
+/// <see cref="ReceiverEpoch"/> identifies the intended recipient. A response to an earlier activation is dropped,
+/// because a late vote could otherwise elect a candidate for a log that it no longer has. A peer that sees a later
+/// epoch of its own has been fenced off.
+/// </remarks>
+/// <param name="Epoch">The epoch of the sender's activation.</param>
+/// <param name="ReceiverEpoch">The recipient's latest epoch that the sender knows, or 0 if none.</param>
+/// <param name="Report">The sender's report, which accompanies every message.</param>
 public sealed record Envelope(
     int Group,
     PeerId From,
@@ -20,39 +21,46 @@ public sealed record Envelope(
     PeerReport Report,
     Message Message)
 {
-    /// <summary>
-    /// The last entry that the sender knows to be committed; <see cref="CommitTerm"/> is its term. True whoever says it,
-    /// so a peer without a leader may go by it: the last peer that knows of a membership change may be one that left.
-    /// </summary>
+    /// <summary>The last index that the sender knows to be committed, whose term is <see cref="CommitTerm"/>.</summary>
+    /// <remarks>
+    /// This is valid from any sender, so a peer without a leader can rely on it. That matters because the last peer
+    /// that knows of a committed membership change may have left the group.
+    /// </remarks>
     public long CommitIndex { get; init; }
 
     public Term CommitTerm { get; init; }
 
-    /// <summary>The sender's last durable write that holds a promise: whoever hears of it is a witness of the sender's
-    /// storage.</summary>
+    /// <summary>
+    /// The sequence number of the sender's last durable write that contains a promise. Recipients record it to detect a
+    /// rollback of the sender's storage.
+    /// </summary>
     public long PromisedWriteSeq { get; init; }
 
     /// <summary>
-    /// With a heartbeat: the leader asks whether the group may rest (rule 24). With its answer: the sender rests. Whoever
-    /// does not know it hears an ordinary heartbeat, and goes on.
+    /// In a heartbeat, whether the leader proposes to quiesce (rule 24). In a heartbeat response, whether the sender
+    /// has quiesced. A version without this field sees an ordinary heartbeat and stays active.
     /// </summary>
     public bool AtRest { get; init; }
 
     /// <summary>
-    /// Of a leader: what its clock shows, for whoever leads next (rule 10). 0: it is none, or an earlier program's, which
-    /// doesn't tell.
+    /// The leader's clock reading, from which the next leader continues (rule 10). It is 0 if the sender is not a
+    /// leader or runs an earlier version.
     /// </summary>
     public long ClockUs { get; init; }
 
-    /// <summary>For the sender's host alone: another message of its type is to follow soon, which tells the same and more.</summary>
+    /// <summary>
+    /// A hint for the sender's host that another message of the same type will follow soon and supersede this one.
+    /// </summary>
     public bool IsProvisional { get; init; }
 
-    /// <summary>With <see cref="MessageType.StorageAnswer"/> alone.</summary>
+    /// <summary>The payload of a <see cref="MessageType.StorageAnswer"/> message.</summary>
     public StorageAnswer? StorageAnswer { get; init; }
 }
 
-/// <summary>What the group's leader has to know of each member's program and state (rules 25 and 9).</summary>
-/// <param name="SupportedLevel">The highest feature level that its program can apply.</param>
-/// <param name="CheckIndex">Of the last CheckState entry that it applied; 0: none that it remembers.</param>
-/// <param name="CheckHash">Of its state's contents there.</param>
+/// <summary>The information that the leader needs about each member's version and state (rules 25 and 9).</summary>
+/// <param name="SupportedLevel">The highest feature level that the member can apply.</param>
+/// <param name="CheckIndex">
+/// The index of the last CheckState entry that the member applied, or 0 if it remembers none.
+/// </param>
+/// <param name="CheckHash">The hash of the member's state at that entry.</param>
 public sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash);

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>Puts on each message what its receiver has to know of this activation (rule 5).</summary>
+/// <summary>Wraps each message with the information that its recipient needs about this activation (rule 5).</summary>
 internal sealed class Envelopes(ReplicaContext replica, HeardPeers peers, StateChecks checks, LogTime time)
 {
     public Envelope Of(Message message) => new(
@@ -15,7 +15,9 @@ internal sealed class Envelopes(ReplicaContext replica, HeardPeers peers, StateC
         ClockUs = time.ToTellWith(message),
     };
 
-    /// <summary>A message of the replica itself, in Raft's present term.</summary>
+    /// <summary>
+    /// Creates a message that originates in the replica instead of in Raft, with Raft's current term.
+    /// </summary>
     public Envelope Of(MessageType type, PeerId to) =>
         Of(new Message { Type = type, From = replica.Key.Peer, To = to, Term = replica.Raft.Term });
 }

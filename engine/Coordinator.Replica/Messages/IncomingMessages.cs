@@ -2,11 +2,12 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Hears the other peers. Invariant: nothing reaches Raft from a peer that is not of the group, from an activation that a later one has
-/// fenced off, or in answer to an earlier activation of this one (rules 1 and 5).
-/// </summary>
-/// <param name="drainRaft">Takes all that Raft has to say by now.</param>
+/// <summary>Processes messages from other peers.</summary>
+/// <remarks>
+/// Raft never receives a message from a non-member, a message from a fenced-off activation, or a response to an earlier
+/// activation of this peer (rules 1 and 5).
+/// </remarks>
+/// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingMessages(
     ReplicaContext replica, ReplicaService service, HeardPeers peers, StorageHistoryCheck history, EpochChecks epochs, Quiescence quiescence,
     LogTime time, CommandAnswers commands, Action drainRaft)
@@ -19,7 +20,7 @@ internal sealed class IncomingMessages(
         Admission admission = peers.Judge(envelope);
         if (admission != Admission.Foreign)
             quiescence.WakeFor(envelope);
-        // What its earlier activations have promised and is still on its way must not be counted after the answer.
+        // In-flight promises from the sender's earlier activations must not be counted after this query is served.
         if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsWitness)
             HearNewActivation(envelope);
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
@@ -44,14 +45,19 @@ internal sealed class IncomingMessages(
             Step(envelope);
     }
 
-    /// <summary>What Raft has said to the earlier activation must not be taken for an answer to this one.</summary>
+    /// <summary>
+    /// Records a peer's new activation. Raft is drained first, so that its responses to the earlier activation are not
+    /// addressed to the new one.
+    /// </summary>
     private void HearNewActivation(Envelope envelope)
     {
         drainRaft();
         peers.BegunAnew(envelope.From, envelope.Epoch);
     }
 
-    /// <summary>Answers carry the activation that they answer; all else stands for itself.</summary>
+    /// <summary>
+    /// Returns whether a message is a response, which is valid only for the activation that sent the request.
+    /// </summary>
     private static bool IsAnswer(MessageType type) => type
         is MessageType.AppResp or MessageType.VoteResp or MessageType.PreVoteResp
         or MessageType.HeartbeatResp or MessageType.ReadIndexResp;
@@ -67,7 +73,8 @@ internal sealed class IncomingMessages(
             peers.Heard(envelope);
             quiescence.Hear(envelope);
         }
-        // As if it were lost: of snapshots that take longer to store than to come, none would ever be in force.
+        // Drop a snapshot while another is being stored. If snapshots arrive faster than they are stored, none would
+        // otherwise ever take effect.
         if (message.Type != MessageType.Snap || !raft.HasUnstoredSnapshot)
             raft.Step(message);
         time.Hear(envelope);

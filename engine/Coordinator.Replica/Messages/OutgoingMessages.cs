@@ -2,17 +2,18 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// What Raft has to say to other peers. Invariant: a message that promises something leaves when all that was to be stored before it has
-/// committed (rule 5), and one that confirms a leader when the epoch is confirmed (rule 6). All others leave at once.
-/// </summary>
+/// <summary>Sends Raft's messages to other peers.</summary>
+/// <remarks>
+/// A message that makes a promise is sent only after all preceding writes have committed (rule 5). A message that
+/// confirms a leader is sent only after the epoch is confirmed (rule 6). All other messages are sent immediately.
+/// </remarks>
 internal sealed class OutgoingMessages(
     ReplicaContext replica, Envelopes envelopes, EpochChecks epochs, StorageStall stall, Quiescence quiescence, ReplicaSnapshots snapshots)
 {
     private readonly List<Message> _voteRequests = [];
     private readonly List<DeferredMessage> _released = [];
 
-    /// <summary>What Raft wants stored, and the answers that wait for it.</summary>
+    /// <summary>Queues a write from Raft and the responses that wait for it.</summary>
     public void Store(Message append)
     {
         replica.Writes.Add(append, replica.NowUs);
@@ -32,7 +33,7 @@ internal sealed class OutgoingMessages(
         }
         else if (message.Type == MessageType.HeartbeatResp && !message.Context.IsEmpty)
         {
-            // The leader learns at once that this peer lives; that it may read waits for the epoch (rule 6).
+            // Report liveness to the leader immediately. The read confirmation waits for the epoch check (rule 6).
             send.Add(envelopes.Of(message with { Context = default }) with { IsProvisional = true });
             epochs.HoldBack(envelopes.Of(message));
         }
@@ -46,7 +47,8 @@ internal sealed class OutgoingMessages(
         }
         else if (message.Type == MessageType.ReadIndexResp)
         {
-            // A quorum has confirmed this leader for a follower's read; its own part waits for its own epoch (rule 6).
+            // A quorum has confirmed this leader for a follower's read. The leader's own confirmation waits for its
+            // epoch check (rule 6).
             epochs.HoldBack(envelopes.Of(message));
         }
         else
@@ -57,7 +59,10 @@ internal sealed class OutgoingMessages(
         }
     }
 
-    /// <summary>After all that one Ready has to store: the term and the vote that a request names are in it (rule 5).</summary>
+    /// <summary>
+    /// Queues vote requests behind all writes of a Ready, because those writes contain the term and vote that the
+    /// requests depend on (rule 5).
+    /// </summary>
     public void EndReady()
     {
         foreach (Message request in _voteRequests)
@@ -66,11 +71,13 @@ internal sealed class OutgoingMessages(
         ReleaseWritten();
     }
 
-    /// <summary>The write in flight has committed.</summary>
-    /// <returns>The snapshot that it switched to, if any: to be taken over before <see cref="Release"/>.</returns>
+    /// <summary>Records that the in-flight write has committed.</summary>
+    /// <returns>
+    /// The snapshot that the write installed, if any. The caller must load it before calling <see cref="Release"/>.
+    /// </returns>
     public PreparedSnapshot? WriteCommitted() => replica.Writes.Committed(_released);
 
-    /// <summary>Sends what has waited for the write.</summary>
+    /// <summary>Sends the messages that waited for the write.</summary>
     public void Release()
     {
         Deliver();
@@ -85,12 +92,13 @@ internal sealed class OutgoingMessages(
 
     private void Deliver()
     {
-        // A step may release more, so this list is taken first.
+        // Copy the list first, because processing a message can release more.
         DeferredMessage[] deferred = [.. _released];
         _released.Clear();
         foreach (DeferredMessage message in deferred)
         {
-            // Made before the write that it waited for; whoever hears the promise is to know which write holds it.
+            // The envelope was created before the write. Update it so that the recipient learns which write contains
+            // the promise.
             if (message.Remote is { } envelope)
                 replica.Effects.Send.Add(envelope with { PromisedWriteSeq = replica.Writes.PromisedWriteSeq });
             else

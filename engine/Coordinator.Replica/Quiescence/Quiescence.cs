@@ -2,35 +2,40 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Quiescence (rule 24). A leader of which nothing was asked for a while asks with its heartbeats whether the group may rest;
-/// a follower that agrees says so and needs no ticks from then on; with all of them asleep the leader sleeps too. Invariants:
-/// whoever sleeps has nothing pending, neither in the state nor in storage; a leader sleeps only after all have said that they
-/// do; whatever comes but this talk wakes, and no time asleep counts as silence.
-/// </summary>
-/// <param name="woken">Whatever counts time has to leave out that asleep. Called before anyone is told.</param>
+/// <summary>Lets an idle group stop ticking (rule 24).</summary>
+/// <remarks>
+/// A leader that has had no requests for a while proposes to quiesce in its heartbeats. A follower that agrees reports
+/// this and needs no more ticks. The leader quiesces only after all followers have. A quiesced replica has nothing
+/// pending in its state or its storage. Any input other than this exchange wakes it, and quiesced time never counts
+/// toward a peer being unresponsive.
+/// </remarks>
+/// <param name="woken">
+/// Called on waking, before other peers are notified, so that timers can exclude the quiesced time.
+/// </param>
 internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, Action woken)
 {
     private readonly QuiescenceAgreement _agreement = new();
 
-    /// <summary>To whom it has to be said that this one is awake. Facts from before the turn, so a turn that breaks sends them
-    /// too: nobody else would wake those who sleep.</summary>
+    /// <summary>
+    /// The pending wake-up messages. They depend only on facts from before the turn, so even a failed turn sends them.
+    /// Nothing else would wake the quiesced peers.
+    /// </summary>
     private readonly List<Envelope> _calls = [];
 
-    /// <summary>Since when nothing was asked of this replica.</summary>
+    /// <summary>The time of this replica's last activity.</summary>
     private long _busyUs;
     private long _calledUs;
 
-    /// <summary>Until the next input it needs no tick, and asks nothing of its storage.</summary>
+    /// <summary>Whether the replica needs no ticks and makes no storage requests until its next input.</summary>
     public bool IsQuiesced { get; private set; }
 
-    /// <summary>0: it has never slept.</summary>
+    /// <summary>The time at which the replica last woke, or 0 if it has never quiesced.</summary>
     public long WokenUs { get; private set; }
 
-    /// <summary>Of a leader: its heartbeats ask whether the group may rest.</summary>
+    /// <summary>On a leader, whether its heartbeats propose to quiesce.</summary>
     public bool IsAsking => _agreement.IsAsking;
 
-    /// <summary>Something is asked of this replica, or has happened to its group.</summary>
+    /// <summary>Records a request to this replica or an event in its group, and wakes the replica.</summary>
     public void Touch()
     {
         Wake();
@@ -38,10 +43,10 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         _agreement.Interrupt();
     }
 
-    /// <summary>Whoever was just served may ask for more.</summary>
+    /// <summary>Restarts the idle period, because a client that was just served may send more requests.</summary>
     public void StayAwake() => _busyUs = replica.NowUs;
 
-    /// <summary>Any message wakes but those by which the group goes to rest.</summary>
+    /// <summary>Wakes the replica for any message that is not part of the agreement to quiesce.</summary>
     public void WakeFor(Envelope envelope)
     {
         Message message = envelope.Message;
@@ -53,11 +58,11 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
             Wake(byLeader: message.Type == MessageType.Heartbeat);
     }
 
-    /// <summary>A message of the own term.</summary>
+    /// <summary>Processes a message of the current term.</summary>
     public void Hear(Envelope envelope) => _agreement.Hear(envelope, replica.Raft.IsLeader);
 
-    /// <summary>Once a tick, before Raft's own, which makes the heartbeats.</summary>
-    /// <param name="isIdle">This replica has nothing to do, now or at any time by itself.</param>
+    /// <summary>Called once per tick, before Raft's tick creates the heartbeats.</summary>
+    /// <param name="isIdle">Whether this replica has no current or scheduled work.</param>
     public void Tick(bool isIdle)
     {
         _agreement.Ask(
@@ -66,8 +71,11 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         CallSilentLeader();
     }
 
-    /// <summary>The last of a turn but <see cref="CallOthers"/>: this replica goes to sleep, or stays so.</summary>
-    /// <param name="isAtRest">It has nothing to do, and its storage nothing to say.</param>
+    /// <summary>
+    /// Decides whether the replica quiesces or stays quiesced. This is the last step of a turn before
+    /// <see cref="CallOthers"/>.
+    /// </summary>
+    /// <param name="isAtRest">Whether the replica has no work and no pending storage operations.</param>
     public void EndTurn(bool isAtRest)
     {
         if (IsQuiesced && !isAtRest)
@@ -85,14 +93,16 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         _calls.Clear();
     }
 
-    /// <summary>The role, the leader, or all of Raft is another.</summary>
+    /// <summary>Resets the agreement after the role or the leader changed, or Raft was recreated.</summary>
     public void BeginAnew()
     {
         Touch();
         _agreement.Forget();
     }
 
-    /// <summary>It ends its service: those who sleep would never notice.</summary>
+    /// <summary>
+    /// Wakes the followers when this replica goes out of service, because quiesced peers would not notice.
+    /// </summary>
     public void EndService()
     {
         _calls.Clear();
@@ -103,7 +113,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         _agreement.Forget();
     }
 
-    /// <summary>It has just woken: who answers, and who doesn't, isn't known yet.</summary>
+    /// <summary>Returns whether the replica has just woken and does not yet know which voters are responsive.</summary>
     public bool IsWaitingToHearOthers()
     {
         if (WokenUs == 0 || replica.NowUs - WokenUs >= replica.Options.ElectionTimeoutUs)
@@ -125,14 +135,14 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         woken();
         if (replica.Raft.IsLeader)
             CallFollowers();
-        // A sleeping leader would be silent, and be taken for dead.
+        // Wake the leader, because this follower would mistake a quiesced leader for a dead one.
         else if (!byLeader && !replica.Raft.Leader.IsNone)
             CallLeader();
     }
 
     /// <summary>
-    /// A leader whose late message woke this one may have gone to sleep on its word. A voter would come to ask for votes; a
-    /// learner says that it is awake.
+    /// Makes a learner wake an unresponsive leader. A late message from the leader may have woken this peer after the
+    /// leader quiesced. A voter would then start an election, but a learner must report that it is awake.
     /// </summary>
     private void CallSilentLeader()
     {
@@ -165,7 +175,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     private bool AllRest() => 1 + _agreement.Count(replica.Raft.Configuration.Contains) == replica.State.Membership.Peers.Count;
 
     /// <summary>
-    /// Known for an election time-out: by then the shell has seen in a status who leads, and will tell of that one's death.
+    /// Returns whether this follower agrees to quiesce. It must have been idle for an election timeout. By then, the
+    /// host has seen the leader in a status and will report that leader's failure.
     /// </summary>
     private bool Agrees() => replica.Options.QuiesceElections > 0 && !replica.Raft.IsLeader
         && _agreement.Asked is { } asked && IsAsKnown(asked)

@@ -3,21 +3,24 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Who of the group has agreed to rest (rule 24): a leader asks with its heartbeats, each follower says so with its answers.
-/// Invariant: nobody's earlier word counts once something was asked of the group.
+/// Tracks which peers have agreed to quiesce (rule 24). The leader proposes it in heartbeats, and each follower agrees
+/// in its responses. Any request to the group invalidates earlier agreements.
 /// </summary>
 internal sealed class QuiescenceAgreement
 {
-    /// <summary>Of a leader: those that rest, by their last answer.</summary>
+    /// <summary>On a leader, the followers whose last response reported that they are quiesced.</summary>
     private readonly HashSet<PeerId> _resting = [];
 
-    /// <summary>Of a leader: its heartbeats ask whether the group may rest.</summary>
+    /// <summary>On a leader, whether its heartbeats propose to quiesce.</summary>
     public bool IsAsking { get; private set; }
 
-    /// <summary>The leader's heartbeat that was the last thing to be heard in this turn; null: it asked for no rest.</summary>
+    /// <summary>
+    /// The leader's heartbeat if it was the last message of this turn and proposed to quiesce, and otherwise
+    /// <see langword="null"/>.
+    /// </summary>
     public Message? Asked { get; private set; }
 
-    /// <summary>Of a leader: some followers may be asleep.</summary>
+    /// <summary>On a leader, whether some followers may be quiesced.</summary>
     public bool HasBegun => IsAsking || _resting.Count > 0;
 
     public void Ask(bool isAsking)
@@ -27,7 +30,7 @@ internal sealed class QuiescenceAgreement
         IsAsking = isAsking;
     }
 
-    /// <summary>A message of the own term.</summary>
+    /// <summary>Processes a message of the current term.</summary>
     public void Hear(Envelope envelope, bool isLeader)
     {
         if (envelope.Message.Type == MessageType.HeartbeatResp)
@@ -45,7 +48,7 @@ internal sealed class QuiescenceAgreement
 
     public int Count(Func<PeerId, bool> isMember) => _resting.Count(isMember);
 
-    /// <summary>Something is asked of this replica, or has happened to its group.</summary>
+    /// <summary>Cancels the proposal after a request to this replica or an event in its group.</summary>
     public void Interrupt()
     {
         IsAsking = false;
@@ -54,6 +57,6 @@ internal sealed class QuiescenceAgreement
 
     public void TurnEnds() => Asked = null;
 
-    /// <summary>What the others have said is over.</summary>
+    /// <summary>Discards the followers' agreements.</summary>
     public void Forget() => _resting.Clear();
 }

@@ -6,18 +6,22 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The commands that this replica has put into the log, until their callers know what became of them. Invariant: each is answered once,
-/// and "it has not happened" only if the log says so (rule 15).
+/// Tracks the commands that this replica has appended until their callers receive the outcome. Each command completes
+/// once, and is reported as not executed only if the log proves it (rule 15).
 /// </summary>
 internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
 {
     private readonly OpenCommands _open = new();
     private readonly List<CommandTicket> _taken = [];
 
-    /// <summary>Of the entry being applied: no longer among the open ones, and not answered yet.</summary>
+    /// <summary>
+    /// The ticket of the entry that is being applied. It is no longer in the open set but is not yet completed.
+    /// </summary>
     private CommandTicket? _applying;
 
-    /// <summary>Since when this replica, suspended, has known that others have committed what it can't apply.</summary>
+    /// <summary>
+    /// The time at which this suspended replica learned that other peers have committed entries that it cannot apply.
+    /// </summary>
     private long _missesSinceUs = long.MaxValue;
 
     public bool IsEmpty => _open.IsEmpty;
@@ -36,7 +40,10 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         time.Appended(index);
     }
 
-    /// <summary>A repeat then has to go into the log, where it is answered as the first one was (rule 14).</summary>
+    /// <summary>
+    /// Returns whether a command may be a retry of one that was already executed. Such a retry must go through the log,
+    /// so that it gets the original result (rule 14).
+    /// </summary>
     public bool MayHaveHappened(Command command)
     {
         ByteString nonce = command.CreateSession?.Nonce ?? command.AcquireLease?.Nonce ?? ByteString.Empty;
@@ -47,15 +54,15 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
                     : _open.HoldsNonce(nonce) || replica.State.KnowsNonceOf(command)));
     }
 
-    /// <summary>Who waits for the entry; null: nobody here.</summary>
+    /// <summary>Returns the local ticket that waits for an entry, or <see langword="null"/> if there is none.</summary>
     public CommandTicket? BeginApplying(in Entry entry)
     {
         _applying = _open.Match(entry.Index, entry.Term, _taken);
-        FailTaken(ErrorCode.NotLeader, "The command was not replicated before the leader changed; it has not happened.");
+        FailTaken(ErrorCode.NotLeader, "The leader changed before the command was replicated. The command was not executed.");
         return _applying;
     }
 
-    /// <param name="result">Of the entry for which <see cref="BeginApplying"/> was called.</param>
+    /// <param name="result">The result of the entry that was passed to <see cref="BeginApplying"/>.</param>
     public void Applied(ApplyResult result, ApplyEffects effects)
     {
         foreach (WaitEnded ended in effects.WaitsEnded)
@@ -67,7 +74,10 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         _applying = null;
     }
 
-    /// <summary>The entry for which <see cref="BeginApplying"/> was called, if any, is not applied here.</summary>
+    /// <summary>
+    /// Fails the ticket of the entry that was passed to <see cref="BeginApplying"/>, if any, because this replica will
+    /// not apply that entry.
+    /// </summary>
     public void FailApplying(string why)
     {
         if (_applying is not { } ticket)
@@ -82,7 +92,7 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         if (ticket.IsCompleted)
             return;
         ticket.IsCompleted = true;
-        // The state says what a code means in general.
+        // The state returns only the generic message for a code, so use the message for the resource kind.
         if (result.Error != ErrorCode.Ok && (message is null || message == ErrorText.Of(result.Error)))
             message = HoldingText.Of(result.Error, ticket.Command);
         var answer = new CommandAnswer { Position = replica.GetPosition(), Result = result };
@@ -105,18 +115,20 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
             Refuse(ticket, code);
     }
 
-    /// <summary>Nobody waits for this ticket any more; the command itself stands.</summary>
+    /// <summary>Abandons a ticket whose caller has stopped waiting. The command itself is not canceled.</summary>
     public void Forget(CommandTicket ticket) => _open.Forget(ticket);
 
-    /// <summary>This replica begins to lead.</summary>
+    /// <summary>
+    /// Fails the tickets whose entries are no longer in the log. Called when this replica becomes the leader.
+    /// </summary>
     public void FailWhatLogLacks()
     {
         RawNode raft = replica.Raft;
         _open.DropNotIn((index, term) => raft.TermAt(index) == term, _taken);
-        FailTaken(ErrorCode.OutcomeUnknown, "The leader changed; another peer may have the command and commit it yet.");
+        FailTaken(ErrorCode.OutcomeUnknown, "The leader changed. Another peer may have received the command and could still commit it.");
     }
 
-    /// <summary>What becomes of them will not be known here.</summary>
+    /// <summary>Fails all tickets with an unknown outcome, because this replica will not learn their results.</summary>
     public void FailAll(string why)
     {
         _open.TakeAppended(_taken);
@@ -127,14 +139,17 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
     public void FailOverdue()
     {
         _open.TakeOverdue(replica.NowUs, _taken);
-        FailTaken(ErrorCode.OutcomeUnknown, "No quorum decided the command in time; it may or may not happen.");
+        FailTaken(ErrorCode.OutcomeUnknown, "The command was not committed by a quorum in time. It may or may not be executed.");
         GiveUpWaits();
     }
 
-    /// <summary>The replica runs, or doesn't, from now on.</summary>
+    /// <summary>Called when the replica's service state changes.</summary>
     public void ServiceChanged() => _missesSinceUs = long.MaxValue;
 
-    /// <summary>A suspended replica applies nothing: whether others go on without it, it can only hear.</summary>
+    /// <summary>
+    /// Records another peer's commit index. A suspended replica applies nothing, so this is the only way it learns that
+    /// the group has advanced.
+    /// </summary>
     public void HearCommitted(long index)
     {
         if (replica.Service == ServiceState.Suspended && index > replica.State.AppliedIndex)
@@ -142,15 +157,15 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Others may have granted a lock to somebody who waits here, and who would not hear of it before the database is back. Asked for
-    /// again, the answer comes from the leader.
+    /// Fails the pending waits of a suspended replica. The group may have granted a lock to a local waiter, which would
+    /// not learn of it until the database is back. A retry gets the result from the leader.
     /// </summary>
     private void GiveUpWaits()
     {
         if (replica.Service != ServiceState.Suspended || replica.NowUs - _missesSinceUs < replica.Options.CommandTimeoutUs)
             return;
         _open.TakeWaits(_taken);
-        FailTaken(ErrorCode.OutcomeUnknown, "This replica's database is away, and others may have ended the wait; ask again.");
+        FailTaken(ErrorCode.OutcomeUnknown, "This replica's database is unavailable, and the wait may have ended on another server. Retry the request.");
     }
 
     private void Settle(CommandTicket ticket, ApplyResult result)
@@ -179,7 +194,7 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         foreach (KeepAliveTicket ticket in batch.Tickets)
         {
             bool alive = replica.State.TryGetSessionTtl(ticket.SessionId, out long ttlUs);
-            // It was not applied yet when this was asked for.
+            // The session's creation was not yet applied when the keep-alive arrived, so ownership is checked now.
             if (alive && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
             {
                 Refuse(ticket, ErrorCode.PermissionDenied);

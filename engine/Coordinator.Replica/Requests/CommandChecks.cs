@@ -3,13 +3,17 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>What a leader doesn't propose: what not every member can apply, what the group has no room for, and runs that are not due.</summary>
+/// <summary>
+/// Checks commands before the leader proposes them. It rejects commands above the group's feature level, commands that
+/// exceed the group's size limit, and job runs that are not due.
+/// </summary>
 internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answers)
 {
-    /// <returns>Null: it may be proposed.</returns>
+    /// <summary>Checks a command.</summary>
+    /// <returns>The error, or <see langword="null"/> if the command can be proposed.</returns>
     public (ErrorCode Code, string Message)? RefusalOf(Command command)
     {
-        // Every replica would take it for an operation that it doesn't know (rule 25).
+        // Every replica would treat the command as an unknown operation (rule 25).
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
             return (ErrorCode.MemberNotUpgraded, UnknownText(command));
         ErrorCode code = IsTooMuch(command) ? ErrorCode.ConfigurationFull
@@ -23,17 +27,16 @@ internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answe
         int needed = FeatureLevels.Required(command);
         string what = command.OperationCase switch
         {
-            Command.OperationOneofCase.AcquireLock when command.AcquireLock.Run is not null => "A lock for the run of a job",
-            Command.OperationOneofCase.AcquireLock => needed == FeatureLevels.LeastHolds ? "A lock that is held at least for a time" : "An upgradeable lock",
-            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a quota of jobs",
+            Command.OperationOneofCase.AcquireLock when command.AcquireLock.Run is not null => "A lock for a job run",
+            Command.OperationOneofCase.AcquireLock => needed == FeatureLevels.LeastHolds ? "A lock with a minimum hold time" : "An upgradeable lock",
+            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Quotas => "An access policy with quotas",
             var operation => $"{operation}",
         };
-        return $"{what} needs feature level {needed}, and the group is at {replica.State.FeatureLevel}: upgrade all silos, "
-            + $"then confirm the upgrade (POST /v1/confirm-upgrade with level {needed}).";
+        return $"{what} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {needed}).";
     }
 
-    /// <summary>Whether it would make a group larger that is as large as it may be.</summary>
+    /// <summary>Returns whether a command would grow a group that has reached its size limit.</summary>
     private bool IsTooMuch(Command command)
     {
         long bytes = replica.State.Bytes;
@@ -42,7 +45,7 @@ internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answe
             || (bytes >= bytesMax
                 && (Grows(command) || command.OperationCase is Command.OperationOneofCase.AcquireLock or Command.OperationOneofCase.PutJob
                     or Command.OperationOneofCase.AcquireLease or Command.OperationOneofCase.Proclaim))
-            // In sessions clients delete and release, too: whoever comes to make room gets one.
+            // Allow some extra sessions, because a client needs a session to delete keys and release locks.
             || (bytes - bytesMax >= bytesMax / 16 && command.CreateSession is not null);
     }
 

@@ -5,17 +5,20 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The tickets of commands that this replica appended as leader, by log position, and of waits by the index of their
-/// acquire. Invariant: a ticket matches an applied entry only if index and term are those it was appended with; with
-/// another term at its index it has certainly not happened. So tickets outlive a loss of leadership.
+/// Tracks the tickets of commands that this replica appended as leader by log position, and the tickets of waits by the
+/// index of their acquire.
 /// </summary>
+/// <remarks>
+/// A ticket matches an applied entry only if both the index and the term are equal. A different term at its index
+/// proves that the command was not executed. Tickets can therefore outlive a loss of leadership.
+/// </remarks>
 internal sealed class OpenCommands
 {
     private readonly Queue<CommandTicket> _appended = new();
 
     /// <summary>
-    /// Past their deadlines, and before all in <see cref="_appended"/>: whoever asked was told that nobody knows, or waits however
-    /// long it takes. Their entries are in the log, and may yet be committed.
+    /// The tickets that are past their deadline, all of which precede <see cref="_appended"/>. Their callers either
+    /// received an unknown outcome or wait without a limit. Their entries are in the log and can still be committed.
     /// </summary>
     private readonly Queue<CommandTicket> _overdue = new();
     private readonly Dictionary<long, List<CommandTicket>> _waits = [];
@@ -31,8 +34,10 @@ internal sealed class OpenCommands
         _appended.Enqueue(ticket);
     }
 
-    /// <summary>The ticket of the entry about to be applied, or null. Tickets that lost their place go to
-    /// <paramref name="lost"/>.</summary>
+    /// <summary>
+    /// Returns the ticket of the entry that is about to be applied, or <see langword="null"/>. Tickets whose entries
+    /// were replaced are added to <paramref name="lost"/>.
+    /// </summary>
     public CommandTicket? Match(long index, Term term, List<CommandTicket> lost) =>
         Match(_overdue, index, term, lost) ?? Match(_appended, index, term, lost);
 
@@ -50,8 +55,9 @@ internal sealed class OpenCommands
     }
 
     /// <summary>
-    /// A new leader gives up what its log lacks, and so keeps the queue in log order. Given up, not decided: a peer that
-    /// has the entry may win the next election and commit it, until an entry of this term is committed (Raft §5.4.2).
+    /// Removes the tickets whose entries are not in a new leader's log, which keeps the queue in log order. Their
+    /// outcome is still unknown. Until an entry of this term is committed, a peer that has such an entry can win an
+    /// election and commit it (Raft §5.4.2).
     /// </summary>
     public void DropNotIn(Func<long, Term, bool> logHolds, List<CommandTicket> lost)
     {
@@ -69,11 +75,16 @@ internal sealed class OpenCommands
         }
     }
 
-    /// <summary>Whether the same request, of the same session, is in the log and not applied yet.</summary>
+    /// <summary>
+    /// Returns whether a request with the same session and request ID is in the log and not yet applied.
+    /// </summary>
     public bool Holds(Command command) => _overdue.Concat(_appended)
         .Any(ticket => ticket.Command.RequestId == command.RequestId && ticket.Command.SessionId == command.SessionId);
 
-    /// <summary>Whether a session or lease with the nonce may be in the log and not applied yet. Of an overdue one nobody knows any more.</summary>
+    /// <summary>
+    /// Returns whether a session or lease with this nonce may be in the log and not yet applied. Overdue tickets do not
+    /// retain their nonce, so any overdue ticket counts as a match.
+    /// </summary>
     public bool HoldsNonce(ByteString nonce) => _overdue.Count > 0 || _appended.Any(
         ticket => nonce.Equals(ticket.Command.CreateSession?.Nonce) || nonce.Equals(ticket.Command.AcquireLease?.Nonce));
 
@@ -97,7 +108,10 @@ internal sealed class OpenCommands
         }
     }
 
-    /// <summary>What is left of a request that nobody waits for: its entry may stay undecided for as long as this peer is cut off.</summary>
+    /// <summary>
+    /// Creates a small placeholder for a request whose caller has stopped waiting. Its entry can stay undecided for as
+    /// long as this peer is partitioned.
+    /// </summary>
     private static CommandTicket TraceOf(CommandTicket ticket) =>
         new(new Command { SessionId = ticket.Command.SessionId, RequestId = ticket.Command.RequestId }, default)
         {
@@ -117,7 +131,7 @@ internal sealed class OpenCommands
     public List<CommandTicket>? WaitEnded(long waitIndex) =>
         _waits.Remove(waitIndex, out List<CommandTicket>? tickets) ? tickets : null;
 
-    /// <summary>Nobody waits for this ticket any more; what it asked for stands.</summary>
+    /// <summary>Abandons a ticket whose caller has stopped waiting. The command itself is not canceled.</summary>
     public void Forget(CommandTicket ticket)
     {
         ticket.IsCompleted = true;
@@ -130,7 +144,7 @@ internal sealed class OpenCommands
 
     public void TakeWaits(List<CommandTicket> tickets)
     {
-        // In the order of the log, never of the hash.
+        // Use log order, because hash order is not deterministic.
         foreach (long index in _waits.Keys.Order().ToList())
             tickets.AddRange(_waits[index]);
         _waits.Clear();

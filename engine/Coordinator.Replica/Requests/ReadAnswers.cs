@@ -4,8 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Answers reads from the own state: linearizable ones after a round that began after they came, others at once. Invariant: nobody
-/// gets an answer from before what he has seen (rule 23).
+/// Serves reads from the local state. A linearizable read waits for a round that began after it arrived, and a
+/// serializable read is served immediately. A caller never receives an older state than it has already seen (rule 23).
 /// </summary>
 internal sealed class ReadAnswers(
     ReplicaContext replica, ReadRounds rounds, EpochChecks epochs, LogTime time, ReplicaSnapshots snapshots, WatchAnswers watches)
@@ -15,8 +15,8 @@ internal sealed class ReadAnswers(
     private readonly List<ReadTicket> _taken = [];
 
     /// <summary>
-    /// Serializable reads that have to do with more than this replica has applied: of callers who have seen it, or at a
-    /// revision that it doesn't have; oldest first.
+    /// The serializable reads that wait for this replica to catch up, oldest first. Their callers have seen a later
+    /// index or request a later revision.
     /// </summary>
     private readonly List<QueryTicket> _behind = [];
 
@@ -38,18 +38,20 @@ internal sealed class ReadAnswers(
             Gather(ticket);
     }
 
-    /// <summary>This replica begins to lead.</summary>
+    /// <summary>Restarts the current round when this replica becomes the leader.</summary>
     public void BeginAnew() => rounds.BeginAnew();
 
     public void BeginRound()
     {
         RawNode raft = replica.Raft;
-        // Before its first commit in the term a leader doesn't know what is committed (Raft §6.4); the reads gather.
+        // A leader does not know the commit index until it has committed an entry in its term (Raft §6.4). Reads
+        // accumulate until then.
         bool mayRead = !raft.IsLeader || raft.CommittedInCurrentTerm;
         if (raft.Leader.IsNone || !mayRead || rounds.TryBegin(replica.NowUs) is not { } round)
             return;
-        // The leader's own part in the round: it still owns its row (rule 6). Of a follower's round the leader answers with
-        // its own part; what a follower has applied is committed, whoever owns its row by now.
+        // A leader must confirm that it still owns its row (rule 6). For a follower's round, the leader makes that
+        // check before it responds. The follower needs none, because its applied entries are committed regardless of
+        // who owns its row.
         if (!raft.IsLeader)
             rounds.EpochConfirmed(round);
         else
@@ -59,12 +61,12 @@ internal sealed class ReadAnswers(
 
     public void QuorumConfirmed(ReadState read)
     {
-        // The answer to a round of an earlier activation comes to nothing.
+        // Ignore the response to a round of an earlier activation.
         if (ReadRound.EpochOf(read.Context.Span) == replica.Stored.Epoch)
             rounds.QuorumConfirmed(ReadRound.IdOf(read.Context.Span), read.Index);
     }
 
-    /// <summary>Answers those whose round is confirmed.</summary>
+    /// <summary>Serves the reads whose round is confirmed.</summary>
     public void Serve()
     {
         rounds.TakeServable(replica.State.AppliedIndex, _taken);
@@ -82,7 +84,7 @@ internal sealed class ReadAnswers(
         _taken.Clear();
     }
 
-    /// <summary>Answers those that this replica was behind of, and is no longer.</summary>
+    /// <summary>Serves the serializable reads for which this replica has now caught up.</summary>
     public void ServeBehind()
     {
         for (int i = 0; i < _behind.Count;)
@@ -137,7 +139,9 @@ internal sealed class ReadAnswers(
         return true;
     }
 
-    /// <summary>A follower asks its leader for the index and answers itself.</summary>
+    /// <summary>
+    /// Adds a read to the next round. A follower requests the read index from its leader and serves the read locally.
+    /// </summary>
     private void Gather(ReadTicket ticket)
     {
         if (replica.Service == ServiceState.Running && !replica.Raft.Leader.IsNone)
@@ -147,8 +151,9 @@ internal sealed class ReadAnswers(
     }
 
     /// <summary>
-    /// From the own state; but never from before what the caller has seen (rule 23), and not to say that a revision is in
-    /// the future, which only the group knows (rule 22).
+    /// Serves a serializable read from the local state. The read waits if the caller has seen a later state (rule 23).
+    /// It also waits for an unknown revision, because only the group can determine that a revision is in the future
+    /// (rule 22).
     /// </summary>
     private void AnswerHere(QueryTicket ticket)
     {
@@ -162,7 +167,9 @@ internal sealed class ReadAnswers(
 
     private bool IsBehind(Query query) => query.SeenIndex > replica.State.AppliedIndex || RevisionOf(query) > replica.State.Revision;
 
-    /// <summary>0: as it is now, or it is not about configuration.</summary>
+    /// <summary>
+    /// Returns the revision that a query requests, or 0 if it reads the current state or is not a configuration query.
+    /// </summary>
     private static long RevisionOf(Query query) => query.QueryCase switch
     {
         Query.QueryOneofCase.GetConfig => query.GetConfig.Revision,
@@ -171,8 +178,8 @@ internal sealed class ReadAnswers(
     };
 
     /// <summary>
-    /// A quorum has just said what is committed, and the caller has seen more: whoever answered it then had what this
-    /// group has no longer.
+    /// Rejects a read whose caller has seen an index beyond the one that a quorum just confirmed. The group has lost
+    /// entries that it once served.
     /// </summary>
     private void RefuseRolledBack(ReadTicket ticket)
     {

@@ -3,24 +3,28 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>One ReadIndex round: the reads that it serves, and the two things that they wait for.</summary>
+/// <summary>One ReadIndex round. Its reads wait for both the quorum confirmation and the epoch check.</summary>
 internal sealed class ReadRound(long id, long askedUs, List<ReadTicket> tickets)
 {
     public long Id { get; } = id;
 
-    /// <summary>When it was asked for last.</summary>
+    /// <summary>The time at which the round was last requested.</summary>
     public long AskedUs { get; set; } = askedUs;
 
     public List<ReadTicket> Tickets { get; } = tickets;
 
-    /// <summary>The commit index to reach before answering; -1 until a quorum has confirmed the leader.</summary>
+    /// <summary>
+    /// The index that must be applied before the reads are served, or -1 until a quorum has confirmed the leader.
+    /// </summary>
     public long ReadIndex { get; set; } = -1;
 
     public bool EpochConfirmed { get; set; }
 
     public bool IsConfirmed => ReadIndex >= 0 && EpochConfirmed;
 
-    /// <summary>Names the round in the whole group: the leader tells the rounds of all peers apart by it.</summary>
+    /// <summary>
+    /// Returns a context that is unique within the group, so that the leader can distinguish the rounds of all peers.
+    /// </summary>
     public ReadOnlyMemory<byte> Context(PeerId asking, long epoch)
     {
         byte[] context = new byte[ContextBytes];
@@ -38,8 +42,8 @@ internal sealed class ReadRound(long id, long askedUs, List<ReadTicket> tickets)
 }
 
 /// <summary>
-/// Linearizable reads, many to a round: while one round is on its way the next gathers. Invariant: a read joins only a
-/// round that begins after the read arrived (Raft §6.4).
+/// Batches linearizable reads into rounds. While one round is in flight, new reads accumulate for the next. A read
+/// joins only a round that begins after the read arrived (Raft §6.4).
 /// </summary>
 internal sealed class ReadRounds(long retryUs)
 {
@@ -52,15 +56,18 @@ internal sealed class ReadRounds(long retryUs)
 
     public void Add(ReadTicket ticket) => _gathering.Add(ticket);
 
-    /// <summary>The round to ask for now, or null: nothing to ask, or one is on its way and not yet overdue.</summary>
+    /// <summary>
+    /// Returns the round to request now, or <see langword="null"/> if no reads are waiting or the in-flight round is
+    /// not yet overdue.
+    /// </summary>
     public ReadRound? TryBegin(long nowUs)
     {
         if (_current is { } current)
         {
             if (nowUs - current.AskedUs < retryUs)
                 return null;
-            // A message of it was lost, or the way is long. The same round, so that an answer to any time it was asked for serves:
-            // all were after its reads had come.
+            // A message was lost or the latency is high. Repeat the same round, so that a response to any attempt
+            // counts. Every attempt began after the round's reads arrived.
             current.AskedUs = nowUs;
             return current;
         }
@@ -71,7 +78,10 @@ internal sealed class ReadRounds(long retryUs)
         return _current;
     }
 
-    /// <summary>What has confirmed a follower's round is not enough for a leader's: its reads begin a new one.</summary>
+    /// <summary>
+    /// Moves the current round's reads to a new round, because a follower's confirmations are not sufficient for a
+    /// leader.
+    /// </summary>
     public void BeginAnew()
     {
         if (_current is not { } current)
@@ -98,7 +108,7 @@ internal sealed class ReadRounds(long retryUs)
         }
     }
 
-    /// <summary>Reads whose round is confirmed and whose index is applied.</summary>
+    /// <summary>Removes the reads whose round is confirmed and whose index is applied.</summary>
     public void TakeServable(long appliedIndex, List<ReadTicket> servable)
     {
         while (_confirmed.TryPeek(out ReadRound? round) && round.ReadIndex <= appliedIndex)
@@ -108,7 +118,9 @@ internal sealed class ReadRounds(long retryUs)
         }
     }
 
-    /// <summary>Everything that still waits for a quorum: leadership or the activation was lost.</summary>
+    /// <summary>
+    /// Removes all reads that still wait for a quorum, after the leadership or the activation was lost.
+    /// </summary>
     public void TakeUnconfirmed(List<ReadTicket> tickets)
     {
         if (_current is { } current)
@@ -125,22 +137,22 @@ internal sealed class ReadRounds(long retryUs)
             tickets.AddRange(round.Tickets);
     }
 
-    /// <summary>Reads past their deadline.</summary>
+    /// <summary>Removes the reads that are past their deadline.</summary>
     public void TakeOverdue(long nowUs, List<ReadTicket> overdue)
     {
         TakeOverdue(_gathering, nowUs, overdue);
         if (_current is { } current)
             TakeOverdue(current.Tickets, nowUs, overdue);
-        // Those that only wait for the index to be applied: a replica whose database is away applies nothing.
+        // Confirmed reads can also time out, because a replica whose database is unavailable applies nothing.
         foreach (ReadRound round in _confirmed)
             TakeOverdue(round.Tickets, nowUs, overdue);
     }
 
-    /// <summary>From a list in the order of arrival.</summary>
+    /// <summary>Removes the overdue reads from a list that is in arrival order.</summary>
     public static void TakeOverdue<T>(List<T> tickets, long nowUs, List<ReadTicket> overdue)
         where T : ReadTicket
     {
-        // They arrive in order of their deadlines, so the first tells about the rest.
+        // Arrival order is also deadline order, so only a prefix of the list can be overdue.
         int count = 0;
         while (count < tickets.Count && tickets[count].DeadlineUs <= nowUs)
             count++;

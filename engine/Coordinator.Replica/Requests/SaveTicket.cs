@@ -5,16 +5,16 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// A linearizable snapshot of the group that somebody waits for, to keep it. Completed exactly once, through
+/// A pending request for a linearizable snapshot of the group, such as a backup. It is completed exactly once, through
 /// <see cref="ReplicaEffects.Saved"/>.
 /// </summary>
 public class SaveTicket : ReadTicket;
 
-/// <summary>What became of a <see cref="SaveTicket"/>.</summary>
-/// <param name="State">Null: refused.</param>
+/// <summary>The result of a <see cref="SaveTicket"/>.</summary>
+/// <param name="State">The saved state, or <see langword="null"/> if the request was rejected.</param>
 public readonly record struct SaveOutcome(ErrorCode Error, string Message, SavedState? State);
 
-/// <summary>The group as it was at one index.</summary>
+/// <summary>The state of a group at one log index.</summary>
 public sealed record SavedState(
     Guid ClusterId, int Group, long Revision, long LogTimeUs, int FeatureLevel, Snapshot Snapshot)
 {
@@ -30,7 +30,7 @@ public sealed record SavedState(
 
     public Term Term { get => Snapshot.Term; init => Snapshot = Snapshot with { Term = value }; }
 
-    /// <summary>As <see cref="CoordinationState.WriteSnapshot"/> writes them.</summary>
+    /// <summary>The snapshot in the format of <see cref="CoordinationState.WriteSnapshot"/>.</summary>
     public ReadOnlyMemory<byte> Bytes { get => Snapshot.Data; init => Snapshot = Snapshot with { Data = value }; }
 
     public void Deconstruct(
@@ -39,7 +39,10 @@ public sealed record SavedState(
         (ClusterId, Group, Index, Term, Revision, LogTimeUs, FeatureLevel, Bytes) =
             (this.ClusterId, this.Group, this.Index, this.Term, this.Revision, this.LogTimeUs, this.FeatureLevel, this.Bytes);
 
-    /// <param name="bytes">The state's, and nobody else's.</param>
+    /// <summary>Creates an instance for a state.</summary>
+    /// <param name="bytes">
+    /// The serialized snapshot of <paramref name="state"/>, which the caller must not share.
+    /// </param>
     public static SavedState Of(CoordinationState state, ReadOnlyMemory<byte> bytes)
     {
         ArgumentNullException.ThrowIfNull(state);

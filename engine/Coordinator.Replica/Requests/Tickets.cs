@@ -3,42 +3,45 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// A command that somebody waits for. The shell derives from it to carry its future; the replica keeps the rest.
-/// Completed exactly once, through <see cref="ReplicaEffects.Completed"/>.
+/// A pending command. The host derives from this class to attach its completion source. The ticket is completed exactly
+/// once, through <see cref="ReplicaEffects.Completed"/>.
 /// </summary>
 public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 {
     public Command Command { get; private set; } = command;
 
-    /// <summary>The serialized command: what the log entry carries.</summary>
+    /// <summary>The serialized command, which becomes the data of the log entry.</summary>
     public ReadOnlyMemory<byte> Payload { get; private set; } = payload;
 
-    /// <summary>Log position at which a leader appended it; 0 before.</summary>
+    /// <summary>The index at which the leader appended the command, or 0 if it has not been appended.</summary>
     internal long EntryIndex { get; set; }
 
     internal Raft.Term EntryTerm { get; set; }
 
-    /// <summary>Index of the acquire that waits in the log, once it has been applied as queued; 0 before.</summary>
+    /// <summary>
+    /// The index of the acquire that this ticket waits for, or 0 until the acquire has been applied and queued.
+    /// </summary>
     internal long WaitIndex { get; set; }
 
     internal long DeadlineUs { get; set; }
 
     /// <summary>
-    /// Nobody could ask for it again, and what became of it has to be known to undo it: however long it takes, it is not answered
-    /// before it is decided. Set before it is submitted, or in a turn of the replica that has it.
+    /// Whether the ticket stays pending without a timeout until its outcome is decided. This is for commands that
+    /// cannot be retried and whose outcome must be known to undo them. Set it before submitting the ticket, or during a
+    /// turn of its replica.
     /// </summary>
     public bool AwaitsDecision { get; set; }
 
     internal bool IsCompleted { get; set; }
 
-    /// <summary>The time of day that the entry tells; null: as the command has it.</summary>
+    /// <summary>The wall-clock time in the entry, or <see langword="null"/> to use the command's own value.</summary>
     internal long? UnixMs { get; set; }
 
-    /// <summary>With what the leader has added.</summary>
+    /// <summary>Replaces the command and its payload with versions that include the leader's additions.</summary>
     internal void Propose(Command command, ReadOnlyMemory<byte> payload) => (Command, Payload) = (command, payload);
 }
 
-/// <summary>What may have to wait for a read round.</summary>
+/// <summary>A request that may have to wait for a read round.</summary>
 public abstract class ReadTicket
 {
     private protected ReadTicket()
@@ -48,13 +51,13 @@ public abstract class ReadTicket
     internal long DeadlineUs { get; set; }
 }
 
-/// <summary>A read that somebody waits for. Completed exactly once.</summary>
+/// <summary>A pending read. It is completed exactly once.</summary>
 public class QueryTicket(Query query) : ReadTicket
 {
     public Query Query { get; } = query;
 }
 
-/// <summary>A keep-alive of one session that waits for the next gathered entry. Completed exactly once.</summary>
+/// <summary>A session's keep-alive that waits for the next batched entry. It is completed exactly once.</summary>
 public class KeepAliveTicket(long sessionId, Identity? identity = null)
 {
     public KeepAliveTicket(long sessionId) : this(sessionId, identity: null)
@@ -63,6 +66,9 @@ public class KeepAliveTicket(long sessionId, Identity? identity = null)
 
     public long SessionId { get; } = sessionId;
 
-    /// <summary>Who asks; null: an earlier program, which asks nobody.</summary>
+    /// <summary>
+    /// The caller's identity, or <see langword="null"/> if the request came from an earlier version without
+    /// authentication.
+    /// </summary>
     public Identity? Identity { get; } = identity;
 }

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Whether this replica takes part, and what ends when it doesn't any more. Invariant: whoever waits for it then hears what is known of
-/// his request, once.
+/// Tracks whether this replica participates in the group, and ends pending work when it stops. Each pending request
+/// then completes once, with whatever is known about its outcome.
 /// </summary>
 internal sealed class ReplicaService(
     ReplicaContext replica, Quiescence quiescence, LogTime time, StorageHistoryCheck history, CommandAnswers commands, Proposer proposer,
@@ -12,7 +12,7 @@ internal sealed class ReplicaService(
 {
     private bool _isTakenOut;
 
-    /// <summary>Why, when it doesn't run.</summary>
+    /// <summary>The reason why the replica is not running.</summary>
     public string? Detail { get; set; }
 
     public void Run()
@@ -22,7 +22,7 @@ internal sealed class ReplicaService(
         replica.Effects.LeadershipChanged = true;
     }
 
-    /// <summary>The fate of a write is open (rule 4).</summary>
+    /// <summary>Suspends the replica because a write has an unknown outcome (rule 4).</summary>
     public void Suspend(string why)
     {
         Halt(ServiceState.Suspended, why);
@@ -31,7 +31,7 @@ internal sealed class ReplicaService(
         replica.Effects.WriteSnapshot = null;
     }
 
-    /// <summary>The storage is older than it once was (rule 4).</summary>
+    /// <summary>Quarantines the replica because its storage was rolled back (rule 4).</summary>
     public void WentBack(string why)
     {
         if (HasEnded)
@@ -56,27 +56,30 @@ internal sealed class ReplicaService(
         if (!HasEnded)
             return;
         reads.RefuseAll(ErrorCode.Stopping);
-        commands.FailAll("This replica has stopped; the command may or may not have happened.");
+        commands.FailAll("This replica has stopped. The command may or may not have been executed.");
         proposer.Refuse();
     }
 
-    /// <summary>From within a turn: what that would have sent or written stays here.</summary>
+    /// <summary>Takes the replica out of service during a turn. The turn's messages and writes are discarded.</summary>
     public void TakeOut(ServiceState state, string why)
     {
         Halt(state, why);
-        commands.FailApplying("This replica has stopped before it applied the command.");
+        commands.FailApplying("This replica stopped before it applied the command.");
         _isTakenOut = true;
     }
 
-    /// <summary>An exception ended the turn halfway.</summary>
+    /// <summary>Stops the replica after an exception aborted the turn.</summary>
     public void Break(string why)
     {
         replica.Effects.DropWork();
         Halt(ServiceState.Stopped, why);
-        commands.FailApplying("This replica broke while it applied the command.");
+        commands.FailApplying("This replica failed while it was applying the command.");
     }
 
-    /// <summary>Before anything of the turn's end that a replica does which takes no part.</summary>
+    /// <summary>
+    /// Discards the turn's messages and writes after <see cref="TakeOut"/>. Call this before the end-of-turn steps that
+    /// also run while the replica is out of service.
+    /// </summary>
     public void DropWorkIfTakenOut()
     {
         if (_isTakenOut)

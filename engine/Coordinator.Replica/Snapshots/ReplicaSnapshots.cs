@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>The snapshots that a replica takes of its state: to store them, to send them to followers, and for an operator.</summary>
+/// <summary>Takes snapshots of a replica's state for storage, for followers and for an operator's backup.</summary>
 internal sealed class ReplicaSnapshots
 {
     private readonly ReplicaContext _replica;
@@ -17,15 +17,19 @@ internal sealed class ReplicaSnapshots
         _sent = new SentSnapshots(_taker);
     }
 
-    /// <param name="membershipIndex">Of the last entry that changed the membership.</param>
+    /// <summary>Returns the snapshot to send to a follower.</summary>
+    /// <param name="membershipIndex">The index of the last entry that changed the membership.</param>
     public Snapshot ToSend(long membershipIndex) => _sent.Next(_replica.State, _replica.Activation.Mirror.FirstIndex, membershipIndex);
 
     public void Sent(Message message) => _sent.Add(message.To, message.Snapshot!.Index, _replica.NowUs);
 
-    /// <summary>This replica begins to lead.</summary>
+    /// <summary>Clears the record of sent snapshots when this replica becomes the leader.</summary>
     public void ForgetSent() => _sent.Clear();
 
-    /// <summary>Once a tick. The snapshot or its answer can be lost, and nobody reports that: after a while it is sent again.</summary>
+    /// <summary>
+    /// Reports timed-out snapshots as failed, so that they are sent again. Nothing else detects the loss of a snapshot
+    /// or its response. Called once per tick.
+    /// </summary>
     public void ReportLost()
     {
         foreach (PeerId to in _sent.TakeOlderThan(_replica.Options.SnapshotTimeoutUs, _replica.NowUs))
@@ -33,12 +37,14 @@ internal sealed class ReplicaSnapshots
         _sent.ForgetUnused();
     }
 
-    /// <summary>Before the log is cut: followers that get a snapshot need what follows it.</summary>
+    /// <summary>
+    /// Protects the entries that followers need after their snapshot. Call this before the log is compacted.
+    /// </summary>
     public void KeepWhatFollowersNeed() => _replica.Writes.NeededFrom = _replica.IsLeader
         ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasAnsweredLately)
         : long.MaxValue;
 
-    /// <summary>Begins to store the leader's, or an own one that is due.</summary>
+    /// <summary>Starts to store the leader's snapshot, or a local snapshot that is due.</summary>
     public void BeginStoring()
     {
         SnapshotPlanner planner = _replica.Activation.Snapshots;
@@ -48,7 +54,8 @@ internal sealed class ReplicaSnapshots
                 _replica.Effects.WriteSnapshot = planner.TryBeginInstall(install);
             return;
         }
-        // Not while the state is ahead of Raft: the log would be compacted beyond what Raft has yet to hand out.
+        // Wait while the state is ahead of Raft. Otherwise, compaction would remove entries that Raft has yet to
+        // deliver.
         if (planner.IsDue && _replica.State.AppliedIndex <= _replica.Raft.AppliedIndex)
             planner.Taken(_taker.Freeze(_replica.State));
         _replica.Effects.WriteSnapshot = planner.TryBeginOwn(_replica.Activation.Mirror);

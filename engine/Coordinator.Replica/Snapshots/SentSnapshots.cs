@@ -4,17 +4,16 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The snapshots that a leader has sent to followers. It waits for the answer to each and sends that follower nothing else
-/// meanwhile, so that one whose answer never comes has to be given up after a while. Invariant: the data is kept no longer
-/// than one that was sent may have to be sent again.
+/// Tracks the snapshots that a leader has sent. The leader sends a follower nothing else until it responds, so a
+/// snapshot without a response must time out. The snapshot data is retained only while it may have to be sent again.
 /// </summary>
 internal sealed class SentSnapshots(SnapshotTaker taker)
 {
-    /// <summary>Oldest first; those answered long ago included.</summary>
+    /// <summary>The sent snapshots, oldest first, including those that were already acknowledged.</summary>
     private readonly List<(PeerId To, long SinceUs)> _sent = [];
     private Snapshot? _latest;
 
-    /// <summary>The last that each follower was sent, until it has caught up.</summary>
+    /// <summary>The index of the last snapshot sent to each follower that has not caught up yet.</summary>
     private readonly Dictionary<PeerId, long> _indexes = [];
 
     public void Add(PeerId to, long index, long nowUs)
@@ -30,9 +29,14 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
         _indexes.Clear();
     }
 
-    /// <summary>The first entry that one of those followers has yet to get; <see cref="long.MaxValue"/>: none has.</summary>
-    /// <param name="tail">Whoever lacks no more entries has caught up.</param>
-    /// <param name="answers">For one that is gone nothing is kept.</param>
+    /// <summary>
+    /// Returns the first index that a follower still needs after its snapshot, or <see cref="long.MaxValue"/> if there
+    /// is none.
+    /// </summary>
+    /// <param name="tail">The maximum lag at which a follower counts as caught up.</param>
+    /// <param name="answers">
+    /// Returns whether a follower is responsive. No entries are retained for an unresponsive follower.
+    /// </param>
     public long NeededFrom(Status leader, long tail, Func<PeerId, bool> answers)
     {
         long first = long.MaxValue;
@@ -48,7 +52,10 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
         return first;
     }
 
-    /// <summary>Followers that were sent a snapshot so long ago. Raft ignores the report of a loss for those that have answered.</summary>
+    /// <summary>
+    /// Removes and returns the followers that were sent a snapshot at least <paramref name="ageUs"/> ago. Raft ignores
+    /// a failure report for a follower that has already responded.
+    /// </summary>
     public IEnumerable<PeerId> TakeOlderThan(long ageUs, long nowUs)
     {
         while (_sent.Count > 0 && nowUs - _sent[0].SinceUs >= ageUs)
@@ -59,7 +66,7 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
         }
     }
 
-    /// <summary>Once a tick.</summary>
+    /// <summary>Releases the cached snapshot if none is in flight. Called once per tick.</summary>
     public void ForgetUnused()
     {
         if (_sent.Count == 0)
@@ -67,10 +74,13 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
     }
 
     /// <summary>
-    /// Of what is applied. Only a leader sends one, and its log has all that is committed: what follows the snapshot is
-    /// there to send. One that was lost on its way is sent again, if the log still goes on from it and no member has joined
-    /// since: a follower that can't be reached must not cost a new one at each heartbeat.
+    /// Returns a snapshot of the applied state. Only a leader sends snapshots, and its log has all committed entries
+    /// that follow.
     /// </summary>
+    /// <remarks>
+    /// The previous snapshot is reused if the log still continues from it and the membership has not changed since. An
+    /// unreachable follower must not cause a new snapshot at every heartbeat.
+    /// </remarks>
     public Snapshot Next(CoordinationState state, long firstIndex, long membershipIndex)
     {
         if (_latest is null || _latest.Index < firstIndex - 1 || _latest.Index < membershipIndex)

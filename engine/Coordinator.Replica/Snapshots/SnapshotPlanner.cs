@@ -4,10 +4,11 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// Decides when a snapshot is due and follows it into storage. Invariant: one at a time; its chunks are written only
-/// when the log up to its index is durable here (rule 8), and that is the log which it is of.
-/// </summary>
+/// <summary>Decides when a snapshot is due and tracks it until it is stored.</summary>
+/// <remarks>
+/// Only one snapshot is written at a time. Its chunks are written only after the local log has durably stored the
+/// snapshot's last entry with the same term (rule 8).
+/// </remarks>
 internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer stored, long epoch, long appliedIndex)
 {
     private SnapshotSource? _waiting;
@@ -15,14 +16,14 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private long _writingId;
     private long _lastId;
 
-    // What an earlier activation has applied is handed out again, but not applied again: it counts from the start, or a
-    // database that fails again and again would let the log grow without end.
+    // Count the entries that earlier activations applied, because they are redelivered but not applied again.
+    // Otherwise, a database that fails repeatedly would let the log grow without bound.
     private long _entries = appliedIndex - stored.Index;
     private long _bytes;
     private long _lastBytes = stored.Bytes;
     private bool _isAskedFor;
 
-    /// <summary>A snapshot is due, however little has been applied.</summary>
+    /// <summary>Makes a snapshot due regardless of how many entries were applied.</summary>
     public void AskFor() => _isAskedFor = true;
 
     public void Applied(in Entry entry)
@@ -33,11 +34,12 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
 
     public bool IsDue => !IsUnderWay && (_isAskedFor || _entries >= EntriesMax || _bytes >= options.SnapshotBytes);
 
-    // A large state costs as much as hundreds of thousands of entries to write: less often, its share in each of them stays small.
+    // Writing a large state costs as much as hundreds of thousands of entries, so write it less often to keep the cost
+    // per entry small.
     private long EntriesMax =>
         options.SnapshotEntries * Math.Clamp(_lastBytes / ReplicaOptions.SmallSnapshotBytes, 1, ReplicaOptions.SnapshotStretchMax);
 
-    /// <summary>None is due, and none under way.</summary>
+    /// <summary>Whether no snapshot is due or in progress.</summary>
     public bool IsIdle => !IsUnderWay && !IsDue;
 
     public void Taken(FrozenState state)
@@ -48,9 +50,10 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         _bytes = 0;
     }
 
+    /// <summary>Starts to write the waiting local snapshot if its last entry is durable.</summary>
     /// <param name="durable">
-    /// The index alone says too little: where the state is ahead of the log, a tail of an older term may still be stored
-    /// there, and go.
+    /// The stored log. The term must match as well as the index, because the log can still have an obsolete tail while
+    /// the state is ahead of it.
     /// </param>
     public SnapshotBytes? TryBeginOwn(MemoryStorage durable)
     {
@@ -63,7 +66,9 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
 
     private static bool IsDurable(Snapshot snapshot, MemoryStorage log) => log.TermAt(snapshot.Index) == snapshot.Term;
 
-    /// <summary>A leader's snapshot goes first; an own one that is under way is overtaken and becomes garbage.</summary>
+    /// <summary>
+    /// Starts to write a leader's snapshot. It supersedes any local snapshot in progress, whose chunks become garbage.
+    /// </summary>
     public SnapshotBytes? TryBeginInstall(Snapshot install)
     {
         if (ReferenceEquals(_writing?.Snapshot, install))
@@ -76,7 +81,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
 
     public long? CountBytesBeingWritten() => _writing?.Chunks().Sum(chunk => (long)chunk.Length);
 
-    /// <param name="bytes">What was written in all.</param>
+    /// <summary>Records that all chunks are durable.</summary>
+    /// <param name="bytes">The total number of bytes written.</param>
     public PreparedSnapshot? Written(long id, long bytes)
     {
         if (_writing?.Snapshot is not { } snapshot || id != _writingId)
@@ -87,7 +93,9 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
             snapshot, new SnapshotPointer(epoch, id, snapshot.Index, snapshot.Term, SnapshotPointer.ChunksOf(bytes), bytes));
     }
 
-    /// <summary>Forgotten: a failed own snapshot is due again later, a failed install is begun again.</summary>
+    /// <summary>
+    /// Abandons a failed write. A local snapshot becomes due again later, and an installation is restarted.
+    /// </summary>
     public void Failed(long id)
     {
         if (id != _writingId)

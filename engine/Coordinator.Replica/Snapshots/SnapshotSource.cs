@@ -4,11 +4,16 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>A snapshot to be stored: a leader's, which has its data, or an own one, which is written as it is stored.</summary>
-/// <param name="Own">Null: a leader's.</param>
+/// <summary>
+/// A snapshot to store. It is either a leader's snapshot, which contains its data, or a local snapshot, which is
+/// serialized while it is stored.
+/// </summary>
+/// <param name="Own">The frozen local state, or <see langword="null"/> for a leader's snapshot.</param>
 public sealed record SnapshotSource(Snapshot Snapshot, FrozenState? Own)
 {
-    /// <summary>The rows that hold it, in order; each is valid until the next is asked for.</summary>
+    /// <summary>
+    /// Returns the snapshot's chunks in order. Each chunk is valid only until the next one is requested.
+    /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> Chunks() =>
         Own is null ? SlicesOf(Snapshot.Data) : Own.InPieces(SnapshotPointer.ChunkBytes);
 

@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Takes snapshots that are written by who needs them first, while the state goes on. One to be sent is in one array hardly longer
-/// than it is: it starts a little over the length of the one before.
+/// Takes snapshots that are serialized on first use while the state continues to change. A snapshot for sending is
+/// written to one array, whose initial size is slightly larger than the previous snapshot.
 /// </summary>
 internal sealed class SnapshotTaker
 {
@@ -14,10 +14,10 @@ internal sealed class SnapshotTaker
 
     private int _lastBeginning;
 
-    // Of whichever thread has written last: no more than a hint.
+    // A size hint only. Any thread that serializes a snapshot can write it.
     private int _lastBytes;
 
-    /// <summary>To be stored piece by piece.</summary>
+    /// <summary>Freezes the state so that it can be stored in chunks.</summary>
     public FrozenState Freeze(CoordinationState state)
     {
         FrozenState frozen = state.Freeze((int)RoomFor(_lastBeginning));
@@ -25,7 +25,7 @@ internal sealed class SnapshotTaker
         return frozen;
     }
 
-    /// <summary>To be sent.</summary>
+    /// <summary>Takes a snapshot for sending.</summary>
     public Snapshot Take(CoordinationState state)
     {
         FrozenState frozen = Freeze(state);

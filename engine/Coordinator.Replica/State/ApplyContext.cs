@@ -1,17 +1,23 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>The entry being applied: its index, the log time that its stamp made, and where its effects go.</summary>
+/// <summary>
+/// The context of the entry that is being applied: its index, the log time after its timestamp, and the target for its
+/// effects.
+/// </summary>
 internal readonly record struct ApplyContext(long Index, long LogTimeUs, ApplyEffects Effects)
 {
-    /// <summary>The group's feature level before the entry's command.</summary>
+    /// <summary>The group's feature level before the entry's command is executed.</summary>
     public int Level { get; init; }
 
-    /// <summary>What the state's <see cref="CoordinationState.UnixMs"/> is with this entry: for people alone.</summary>
+    /// <summary>The value of <see cref="CoordinationState.UnixMs"/> at this entry. It is only for display.</summary>
     public long UnixMs { get; init; }
 
-    /// <summary>Who asks for the command; null: that is not known, or the group's level knows no quotas.</summary>
+    /// <summary>
+    /// The caller of the command, or <see langword="null"/> if it is unknown or the feature level does not support
+    /// quotas.
+    /// </summary>
     public Principal? Caller { get; init; }
 
-    /// <summary>The log time after so long; one beyond the end of time is its end.</summary>
+    /// <summary>Adds a duration to a log time, saturating at <see cref="long.MaxValue"/>.</summary>
     public static long After(long fromUs, long spanUs) => fromUs > long.MaxValue - spanUs ? long.MaxValue : fromUs + spanUs;
 }

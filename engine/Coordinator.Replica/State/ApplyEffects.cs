@@ -3,37 +3,45 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What applying entries did besides answering them. Each apply adds at the end; whoever owns it clears it.
+/// The side effects of applying entries, in addition to their results. Each apply appends to the lists, and the owner
+/// clears them.
 /// </summary>
 public sealed class ApplyEffects
 {
-    /// <summary>Waits of earlier entries that ended: granted, timed out, cancelled, or gone with their session.</summary>
+    /// <summary>
+    /// The waits from earlier entries that were granted, timed out, were canceled or ended with their session.
+    /// </summary>
     public List<WaitEnded> WaitsEnded { get; } = [];
 
     public List<EndedSession> SessionsEnded { get; } = [];
 
-    /// <summary>Holdings that ended against their holders' will, and not with their session.</summary>
+    /// <summary>The grants that ended involuntarily for a reason other than the end of their session.</summary>
     public List<HoldingEnded> HoldingsEnded { get; } = [];
 
-    /// <summary>Holders who were asked to let go.</summary>
+    /// <summary>The holders that were asked to release their grants.</summary>
     public List<ReleaseRequested> ReleasesRequested { get; } = [];
 
-    /// <summary>Elections whose leader or value changed: each once, as it is now.</summary>
+    /// <summary>
+    /// The current state of each election whose leader or value changed. Each election is listed once.
+    /// </summary>
     public List<ElectionChanged> ElectionsChanged { get; } = [];
 
-    /// <summary>Jobs of which their followers are told anew: each once, as it is now.</summary>
+    /// <summary>The changed jobs whose subscribed sessions must be notified. Each job is listed once.</summary>
     internal List<Job> JobsChanged { get; } = [];
 
-    /// <summary>Jobs that were waiting for a time far ahead of the leader's clock, and do so no more: for its log alone.</summary>
+    /// <summary>
+    /// The jobs that were corrected because they waited for a time far ahead of the leader's clock. They are used only
+    /// for logging.
+    /// </summary>
     internal List<JobAhead> JobsAhead { get; } = [];
 
-    /// <summary>Sessions that follow a job, or another schedule of it, or have lost one, since now.</summary>
+    /// <summary>The sessions that started to follow a job or another schedule of it, or that lost a job.</summary>
     internal List<long> JobsFollowed { get; } = [];
 
-    /// <summary>The entry changed the membership: Raft's own configuration follows.</summary>
+    /// <summary>Whether the entry changed the membership, in which case Raft's configuration must be updated.</summary>
     public bool PeersChanged { get; internal set; }
 
-    /// <summary>The access policy is another one: whoever watches may have lost the right to.</summary>
+    /// <summary>Whether the access policy changed, in which case watchers may have lost their permission.</summary>
     public bool AccessChanged { get; internal set; }
 
     public void Clear()
@@ -51,28 +59,30 @@ public sealed class ApplyEffects
     }
 }
 
+/// <summary>A wait that has ended.</summary>
 /// <param name="EntryIndex">The log index of the acquire that waited.</param>
-/// <param name="RequestId">Of that acquire; 0: it had none.</param>
-/// <param name="Result">Final: never <see cref="Outcome.Queued"/>.</param>
+/// <param name="RequestId">The request ID of the acquire, or 0 if it had none.</param>
+/// <param name="Result">The final result, which is never <see cref="Outcome.Queued"/>.</param>
 public readonly record struct WaitEnded(long EntryIndex, long SessionId, long RequestId, CommandResult Result);
 
 public readonly record struct EndedSession(long SessionId, SessionEndReason Reason);
 
 public enum SessionEndReason
 {
-    /// <summary>Its deadline passed in log time.</summary>
+    /// <summary>The session's deadline passed in log time.</summary>
     Expired,
 
-    /// <summary>Its client ended it.</summary>
+    /// <summary>The client closed the session.</summary>
     Closed,
 
-    /// <summary>A new access policy lets its owner have none.</summary>
+    /// <summary>A new access policy does not allow the owner to have a session.</summary>
     Revoked,
 }
 
+/// <summary>A grant that ended involuntarily.</summary>
 /// <param name="EntryIndex">The log index of the acquire.</param>
-/// <param name="SessionId">The holder's; 0: a lease.</param>
-/// <param name="RequestId">Of the acquire; 0: it had none.</param>
+/// <param name="SessionId">The holder's session, or 0 for a lease.</param>
+/// <param name="RequestId">The request ID of the acquire, or 0 if it had none.</param>
 public readonly record struct HoldingEnded(
     HoldingKind Kind,
     string Name,
@@ -84,19 +94,21 @@ public readonly record struct HoldingEnded(
 
 public enum HoldingEndReason
 {
-    /// <summary>Its maximum hold has passed in log time.</summary>
+    /// <summary>The maximum hold time elapsed in log time.</summary>
     MaxHoldPassed,
 
-    /// <summary>A lease that nobody renewed in time.</summary>
+    /// <summary>The lease was not renewed in time.</summary>
     LeaseExpired,
 
     Forced,
 }
 
-/// <param name="SessionId">The holder's; 0: a lease.</param>
+/// <summary>A request for a holder to release its grant.</summary>
+/// <param name="SessionId">The holder's session, or 0 for a lease.</param>
 public readonly record struct ReleaseRequested(HoldingKind Kind, string Name, long SessionId, long Token, string Reason);
 
 internal readonly record struct JobAhead(string Name, long AheadMs);
 
-/// <param name="LeaderSessionId">0: there is no leader.</param>
+/// <summary>The new state of an election.</summary>
+/// <param name="LeaderSessionId">The leader's session, or 0 if there is no leader.</param>
 public readonly record struct ElectionChanged(string Name, long LeaderSessionId, long Token, string Value);

@@ -2,12 +2,12 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>What became of one entry's command.</summary>
-/// <param name="Result">Shared between calls: read it, never change it.</param>
+/// <summary>The result of one entry's command.</summary>
+/// <param name="Result">The result. The instance is shared between calls and must not be modified.</param>
 /// <param name="WaitIndex">
-/// Not 0 exactly when the outcome is <see cref="Outcome.Queued"/>: the log index of the acquire whose wait this is. A
-/// repeated queued acquire keeps its place, so this is the index of the first one, and the
-/// <see cref="WaitEnded.EntryIndex"/> with which the wait will end.
+/// The log index of the waiting acquire if the outcome is <see cref="Outcome.Queued"/>, and otherwise 0. A retried
+/// acquire keeps its place in the queue, so this is the index of the first attempt. The wait ends with this value as
+/// its <see cref="WaitEnded.EntryIndex"/>.
 /// </param>
-/// <param name="Message">For a person, when the result is an error; otherwise null.</param>
+/// <param name="Message">A readable message if the result is an error, and otherwise <see langword="null"/>.</param>
 public readonly record struct ApplyResult(CommandResult Result, long WaitIndex, string? Message = null);

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Rights, as they are at the entry's place in the log (rule 28). What a policy takes away ends with the entry that brings it: a
-/// session, a wait, a holding.
+/// Enforces the access policy that is current at each entry's position in the log (rule 28). The entry that changes the
+/// policy also ends the sessions, waits and grants that the new policy forbids.
 /// </summary>
 public sealed partial class CoordinationState
 {
@@ -16,15 +16,24 @@ public sealed partial class CoordinationState
 
     internal AuditLog Audit { get; } = new();
 
-    /// <summary>With the rights of this place in the log, whatever they were when the command was proposed (rule 28).</summary>
+    /// <summary>
+    /// Checks a command against the policy at this log position, regardless of the policy when it was proposed (rule
+    /// 28).
+    /// </summary>
     private ErrorCode FindForbidden(Command command) => AccessChecks.Check(Access, command);
 
-    /// <summary>Before the group's level knows rights, an identity is only a name.</summary>
+    /// <summary>
+    /// Returns the owner for a command. Below the feature level for access control, an identity consists of only a
+    /// name.
+    /// </summary>
     private Principal OwnerOf(Command command) => command.Identity is not null
         ? Access.PrincipalOf(command.Identity)
         : Access.PrincipalOf(command.Caller, [], isOperator: false);
 
-    /// <summary>Without a policy nobody has to say who he is: then who writes without a name is not remembered.</summary>
+    /// <summary>
+    /// Returns the caller to charge for quotas. Without an enabled policy, callers can be anonymous, and anonymous
+    /// writers are not recorded.
+    /// </summary>
     private Principal? CallerOf(Command? command) =>
         FeatureLevel >= FeatureLevels.Quotas && command is not null && (Access.IsEnabled || command.Identity is { Name.Length: > 0 })
             ? Access.PrincipalOf(command.Identity)
@@ -41,7 +50,10 @@ public sealed partial class CoordinationState
 
     private ExceededQuota? FindExceededBySession(Principal owner) => Quotas.FindExceeded(owner, quotas => quotas.CountSession(owner, 1));
 
-    /// <summary>Before the group's level knows rights, snapshots have no owners of leases: then a lease is nobody's on all replicas (rule 25).</summary>
+    /// <summary>
+    /// Returns the owner for a new lease. Below the feature level for access control, snapshots do not store lease
+    /// owners, so a lease is anonymous on all replicas (rule 25).
+    /// </summary>
     private Principal LeaseOwnerOf(Command command) =>
         FeatureLevel >= FeatureLevels.AccessRights ? OwnerOf(command) : Access.PrincipalOf(identity: null);
 
@@ -50,15 +62,15 @@ public sealed partial class CoordinationState
         PutAccessPolicy put = command.PutAccessPolicy;
         long before = Access.Policy.Version;
         if (put.HasExpectedVersion && put.ExpectedVersion != before)
-            return Refuse(ErrorCode.ConditionFailed, $"The access policy is at version {before}, not {put.ExpectedVersion}.");
-        // Of another group, which has decided on it: a repeat, or one that a later policy has overtaken.
+            return Refuse(ErrorCode.ConditionFailed, $"The access policy is at version {before}, but version {put.ExpectedVersion} was expected.");
+        // Another group assigned this version. The command is either a retry or has been superseded by a later policy.
         if (put.Policy.Version != 0 && put.Policy.Version <= before)
         {
             return put.Policy.Equals(Access.Policy)
                 ? new ApplyResult(new CommandResult { Outcome = Outcome.Done, Version = before }, 0)
                 : new ApplyResult(
                     new CommandResult { Error = ErrorCode.ConditionFailed, Version = before }, 0,
-                    $"The access policy is at version {before} already: another one than this, which is to be version {put.Policy.Version}.");
+                    $"The access policy cannot be stored as version {put.Policy.Version}, because a different policy is already at version {before}.");
         }
         AccessPolicy policy = put.Policy.Clone();
         policy.Version = Math.Max(put.Policy.Version, before + 1);
@@ -66,13 +78,12 @@ public sealed partial class CoordinationState
         next.Replace(policy);
         if (!next.MayAdminister(command.Identity))
         {
-            string remedy = policy.Enabled ? "bind that identity to a role with the permission administer, or use" : "while none is enabled that takes";
+            string remedy = policy.Enabled ? "Bind that identity to a role with the administer permission, or use" : "While no policy is enabled, changing it requires";
             return Refuse(
                 ErrorCode.InvalidRequest,
-                $"With this policy \"{command.Identity?.Name}\", who brings it, could not change it again: {remedy} the operator's token, "
-                + "which is in the silo's data folder.");
+                $"This policy would prevent the caller \"{command.Identity?.Name}\" from changing it again. {remedy} the operator token, which is in the server's data directory.");
         }
-        // That nobody is asked any more is a change to be noted too; and it comes before what it ends.
+        // Disabling the policy is audited too. The record precedes the records of anything that the change ends.
         if (policy.Enabled || IsRecorded(context))
             Audit.Add(command.Identity, "", new AuditedChange("access-policy", "", before, policy.Version), context, policy.AuditKept);
         Access.Replace(policy);
@@ -120,26 +131,26 @@ public sealed partial class CoordinationState
         Jobs.EndForbidden(session, Access, context);
     }
 
-    /// <summary>Whether the command, applied now, would renew a lease.</summary>
+    /// <summary>Returns whether a command would renew a lease if it were applied now.</summary>
     internal bool Renews(Command command) => command.RenewLease is { } renew
         && Holdings.FindLease(renew.Name, renew.LeaseId) is not null && !IsLeaseOfOther(renew.Name, renew.LeaseId, command);
 
     /// <summary>
-    /// Whether the command, applied now, would renew a lease of its very caller. An entry that names nobody may do that in its place: if he
-    /// loses his right before, the lease ends (rule 28).
+    /// Returns whether a command would only renew a lease that its own caller owns. A batched entry without an identity
+    /// can replace such a command, because the lease ends if its owner loses permission first (rule 28).
     /// </summary>
     internal bool OnlyExtends(Command command) => command is { RenewLease: { } renew, SessionId: 0, RequestId: 0 }
         && Holdings.FindLease(renew.Name, renew.LeaseId)?.Lease!.Owner is { } owner
         && (command.Identity is { } who ? owner.Name == who.Name && owner.Is(who.Groups, who.Operator) : owner.Name == command.Caller && owner.Is([], false))
         && FindForbidden(command) == ErrorCode.Ok;
 
-    /// <summary>Of such a command, when the entry in its place has just been applied.</summary>
+    /// <summary>Returns the result of a renewal after the batched entry that replaced it was applied.</summary>
     internal CommandResult ResultOfShared(Command renewal) =>
         FindForbidden(renewal) is not ErrorCode.Ok and var forbidden ? new CommandResult { Error = forbidden }
         : Renews(renewal) ? Holdings.ResultOfKeptAlive(renewal.RenewLease)
         : new CommandResult { Error = ErrorCode.LeaseNotFound };
 
-    /// <summary>Whether the lease is somebody else's; to that one it is as if it were not there.</summary>
+    /// <summary>Returns whether a lease belongs to another owner, in which case it appears not to exist.</summary>
     private bool IsLeaseOfOther(string name, long leaseId, Command command) =>
         Holdings.FindLease(name, leaseId) is { } lease && !Access.IsOwn(lease.Lease!.Owner, command.Identity);
 
@@ -150,17 +161,19 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    /// <summary>Below feature level 10 only while a policy is enabled.</summary>
+    /// <summary>
+    /// Returns whether changes are audited. Below feature level 10, they are audited only while a policy is enabled.
+    /// </summary>
     private bool IsRecorded(in ApplyContext context) => Access.IsEnabled || context.Level >= FeatureLevels.TimesOfDay;
 
-    /// <summary>The keys that were bound to a session, and end with it.</summary>
+    /// <summary>Audits the deletion of the keys that were bound to an ended session.</summary>
     private void RecordKeysOf(Session session, long revisionBefore, in ApplyContext context)
     {
         if (Revision != revisionBefore && IsRecorded(context))
             RecordKeys(new Identity { Name = session.Owner.Name, Operator = session.Owner.IsOperator }, session, revisionBefore, context);
     }
 
-    /// <summary>What was changed in the configuration: a record for each key.</summary>
+    /// <summary>Adds an audit record for each key that changed after a revision.</summary>
     private void RecordKeys(Identity? who, Session? session, long revisionBefore, in ApplyContext context)
     {
         for (int i = Config.History.FirstAbove(revisionBefore); i < Config.History.Count; i++)

@@ -3,41 +3,49 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Applying an entry: its stamp, then its command, then the queues that both have moved.</summary>
+/// <summary>
+/// Applies entries. Each entry first advances log time, then executes its command, and then serves the affected queues.
+/// </summary>
 public sealed partial class CoordinationState
 {
     private static readonly CommandResult Nothing = new();
 
     /// <summary>
-    /// Applies the entry after <see cref="AppliedIndex"/>, with the time of day that the command carries.
+    /// Applies the entry after <see cref="AppliedIndex"/>, with the wall-clock time that the command carries.
     /// </summary>
     public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ApplyEffects effects) =>
         Apply(index, term, stampUs, command, change: null, effects, unixMs: null);
 
-    /// <summary>Applies a membership entry, with the time of day that the command carries.</summary>
+    /// <summary>Applies a membership entry, with the wall-clock time that the command carries.</summary>
     public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ConfChangeV2? change, ApplyEffects effects) =>
         Apply(index, term, stampUs, command, change, effects, unixMs: null);
 
     /// <summary>Applies the entry after <see cref="AppliedIndex"/>.</summary>
-    /// <param name="stampUs">The entry's stamp; 0: none, nothing becomes due.</param>
-    /// <param name="command">Null: an empty entry, or one that changes the membership.</param>
-    /// <param name="effects">What happened to others is added at its end.</param>
-    /// <param name="unixMs">The time of day that the entry tells; null: as <paramref name="command"/> has it.</param>
-    /// <exception cref="InvalidOperationException">The entry does not follow the last one.</exception>
+    /// <param name="stampUs">The entry's timestamp, or 0 if it has none. Without a timestamp, nothing expires.</param>
+    /// <param name="command">The command, or <see langword="null"/> for an empty entry or a membership change.</param>
+    /// <param name="effects">The collection to which the side effects are appended.</param>
+    /// <param name="unixMs">
+    /// The entry's wall-clock time, or <see langword="null"/> to use the time in <paramref name="command"/>.
+    /// </param>
+    /// <exception cref="InvalidOperationException">The entry does not follow the last applied entry.</exception>
     public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ApplyEffects effects, long? unixMs = null) =>
         Apply(index, term, stampUs, command, change: null, effects, unixMs);
 
     /// <summary>Applies a membership entry.</summary>
-    /// <param name="command">What it carries as context; null: Raft's own change, out of a joint configuration.</param>
-    /// <param name="change">Takes effect in Raft too exactly if this sets <see cref="ApplyEffects.PeersChanged"/>.</param>
-    /// <inheritdoc cref="Apply(long, Term, long, Command?, ApplyEffects, long?)"/>
+    /// <param name="command">
+    /// The command in the entry's context, or <see langword="null"/> if Raft itself leaves a joint configuration.
+    /// </param>
+    /// <param name="change">
+    /// The change. It must be applied to Raft if and only if this call sets <see cref="ApplyEffects.PeersChanged"/>.
+    /// </param>
+    /// <inheritdoc cref="Apply(long,Term,long,Command?,ApplyEffects,long?)"/>
     public ApplyResult Apply(
         long index, Term term, long stampUs, Command? command, ConfChangeV2? change, ApplyEffects effects, long? unixMs = null)
     {
         if (index != AppliedIndex + 1 || term < AppliedTerm || stampUs < 0)
         {
             throw new InvalidOperationException(
-                $"Entry {index} of term {term} with stamp {stampUs} cannot follow {AppliedIndex} of term {AppliedTerm}.");
+                $"Entry {index} of term {term} with timestamp {stampUs} cannot follow entry {AppliedIndex} of term {AppliedTerm}.");
         }
         AppliedIndex = index;
         AppliedTerm = term;
@@ -79,8 +87,8 @@ public sealed partial class CoordinationState
             : null;
 
     /// <summary>
-    /// The silos' clocks differ a little, and a new leader's may be behind: then the time stands still. One that is behind by more was set back,
-    /// and is believed.
+    /// Updates the wall-clock time. A slightly earlier time is ignored, because a new leader's clock can be a little
+    /// behind. A much earlier time means that the clock was set back, and is accepted.
     /// </summary>
     private void NoteTimeOfDay(long toldMs)
     {
@@ -91,8 +99,9 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Whether <paramref name="command"/> repeats a request whose result is stored or whose wait lasts: then applying
-    /// it now would give <paramref name="result"/> and do nothing (rule 14). Cancels are never stored: they repeat safely.
+    /// Returns whether <paramref name="command"/> is a retry of a request that has a stored result or is still waiting.
+    /// Applying it would then return <paramref name="result"/> and change nothing (rule 14). Cancellations are
+    /// idempotent, so they have no stored results.
     /// </summary>
     public bool TryGetStoredResult(Command command, out ApplyResult result)
     {
@@ -113,18 +122,20 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Whether it would only be told what became of it before, or that this is forgotten: then its wait may still be in line, and has to be
-    /// ended by whoever is told so (rule 16).
+    /// Returns whether a command would only receive its earlier result or a stale-request error. In the second case,
+    /// its wait may still be queued, and the caller must cancel it (rule 16).
     /// </summary>
     internal bool KnowsRequestOf(Command command) =>
         command.RequestId < Sessions.Find(command.SessionId)?.Requests.AnsweredBelow || TryGetStoredResult(command, out _);
 
-    /// <summary>Whether it would only be told of the session or lease that it has made before.</summary>
+    /// <summary>
+    /// Returns whether a command would only return the session or lease that an earlier attempt created.
+    /// </summary>
     internal bool KnowsNonceOf(Command command) =>
         (command.CreateSession is { } create && Sessions.FindRepeated(create) is not null)
         || (command.AcquireLease is { } acquire && Holdings.FindRepeated(acquire) is not null);
 
-    // In the order of (time, id); nothing is granted before all of it has ended (rule 17).
+    // Expires items in (time, ID) order. Nothing is granted until all due items have ended (rule 17).
     private void EndWhatIsDue(in ApplyContext context)
     {
         while (_due.PeekDue(context.LogTimeUs) is { } item)
@@ -151,7 +162,7 @@ public sealed partial class CoordinationState
 
     private ApplyResult Execute(Command command, in ApplyContext context)
     {
-        // The leader has checked this, but whether it holds may not depend on the leader's version.
+        // The leader has already validated the command, but the result must not depend on the leader's version.
         if (CommandRules.Check(command) is { } refusal)
             return Refuse(refusal.Code, refusal.Message);
         if (command.SessionId != 0)
@@ -166,7 +177,8 @@ public sealed partial class CoordinationState
                 return CreateAccessToken(command, context);
             case Command.OperationOneofCase.EndAccessToken:
                 return EndAccessToken(command, context);
-            // Whoever hits on another one's nonce gets neither that one's session or lease nor a second one with its nonce.
+            // A caller that reuses another owner's nonce gets neither that owner's session or lease nor a second one
+            // with the same nonce.
             case Command.OperationOneofCase.CreateSession
                 when Sessions.FindRepeated(command.CreateSession) is { } known && !Access.IsOwn(known.Owner, command.Identity):
             case Command.OperationOneofCase.AcquireLease
@@ -205,17 +217,17 @@ public sealed partial class CoordinationState
             case Command.OperationOneofCase.EndHoldBack:
                 return Recorded(Holdings.EndHoldBack(context), command, new AuditedChange("end-hold-back", ""), context).ToApplyResult();
             case Command.OperationOneofCase.ChangePeers:
-                return Refuse(ErrorCode.PeerChangeRefused, "Peers change by membership entries alone.");
+                return Refuse(ErrorCode.PeerChangeRefused, "Peers can be changed only by a membership entry.");
             case var operation when ConfigCommands.Knows(operation):
                 return WithOperations(Configure(command, session: null, context).ToApplyResult());
             default:
-                throw new InvalidOperationException($"{command.OperationCase} passed the rules but is no operation.");
+                throw new InvalidOperationException($"The unknown operation {command.OperationCase} passed validation.");
         }
     }
 
     /// <summary>
-    /// Another one's session is as if it were not there. Only then does it count what the caller may do: whoever repeats what was
-    /// done before he lost the right to it has to hear that it was done (rule 14).
+    /// Executes a command in its session. Another owner's session appears not to exist. Permissions are checked after
+    /// retry detection, so a caller that has since lost a permission still gets the original result (rule 14).
     /// </summary>
     private ApplyResult ExecuteInSession(Command command, in ApplyContext context)
     {
@@ -239,7 +251,7 @@ public sealed partial class CoordinationState
             if (CommandRules.Check(command) is { } refusal)
                 return Refuse(refusal.Code, refusal.Message);
             if (command.ChangePeers is null)
-                return Refuse(ErrorCode.InvalidRequest, "A membership entry carries a change of peers.");
+                return Refuse(ErrorCode.InvalidRequest, "A membership entry must contain a membership change.");
             (next, OperationResult changed, string? message) = PeerChanges.Apply(Membership, command.ChangePeers);
             result = changed.ToApplyResult();
             if (message is not null)
@@ -253,8 +265,8 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    // Rule 14: what is repeated gets its result again; what is older than the answers, or another operation under a
-    // used id, is refused; only the rest is executed.
+    // Rule 14: a retry gets its stored result. A request below the acknowledged ID, or a different operation with a
+    // used ID, is rejected. Only new requests are executed.
     private ApplyResult ExecuteOnce(Session session, Command command, in ApplyContext context)
     {
         RequestTable requests = session.Requests;
@@ -268,12 +280,13 @@ public sealed partial class CoordinationState
         {
             if (!stored.Fingerprint.Matches(fingerprint))
                 return Refuse(ErrorCode.RequestMismatch);
-            // Not as it was, which no snapshot knows: as it is.
+            // Report the current values of the fields that snapshots do not store with the result.
             bool isKept = session.FindClaimByRequest(command.RequestId) is { IsKept: true };
             ClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
             return HoldingTable.AsItIs(stored.Result with { IsKept = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
-        // A cancel leaves its result with the acquire, an end of the session leaves nothing: neither takes a place.
+        // A cancellation stores its result under the acquire, and ending the session stores nothing. Neither needs a
+        // slot.
         bool isStored = command.OperationCase
             is not (Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession);
         if (isStored && !Holdings.HasRoomFor(command, fingerprint, session, context))
@@ -290,7 +303,8 @@ public sealed partial class CoordinationState
 
     private OperationResult ExecuteInSession(Session session, Command command, in ApplyContext context)
     {
-        // Kept as any other result: who was refused is not served by a late repeat when he has got the right again (rule 14).
+        // A denial is stored like any other result, so a late retry is not executed after the caller regains permission
+        // (rule 14).
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
             return OperationResult.Refused(forbidden);
         switch (command.OperationCase)
@@ -323,7 +337,7 @@ public sealed partial class CoordinationState
             case var operation when ConfigCommands.Knows(operation):
                 return Configure(command, session, context);
             default:
-                throw new InvalidOperationException($"{command.OperationCase} passed the rules but is no operation.");
+                throw new InvalidOperationException($"The unknown operation {command.OperationCase} passed validation.");
         }
     }
 
@@ -338,7 +352,10 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    /// <summary>Then it gets the answer of one who asks for a lock that he holds, with the token: he may never have heard of it.</summary>
+    /// <summary>
+    /// Returns whether the session already holds the lock for this run. It then gets the "already held" result with the
+    /// token, because it may have missed the original grant.
+    /// </summary>
     private bool IsOwnRun(Session session, AcquireLock acquire) => Jobs.IsGoingOn(acquire, out long token)
         && Holdings.Find(HoldingKind.Lock, acquire.Name) is { } resource && session.FirstHoldingOf(resource)?.Claim.Token == token;
 
@@ -370,7 +387,7 @@ public sealed partial class CoordinationState
         var change = new AuditedChange("force-release", command.ForceRelease.Name);
         if (context.Level < FeatureLevels.TimesOfDay)
             return Recorded(result, command, change, context);
-        // Whom it has hit stands where of a key its version before does.
+        // The OldVersion field identifies the affected session, or the token for a lease.
         foreach (ForcedReleaseRecord forced in ForcedReleases.OfEntry(context.Index))
             Record(command, change with { OldVersion = forced.SessionId != 0 ? forced.SessionId : forced.Token }, context);
         return result;
@@ -392,15 +409,15 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    // What a transaction found is told once and not kept with its result: that never holds values (rule 14).
+    // A transaction's operation results are returned only once, because stored results never contain values (rule 14).
     private ApplyResult WithOperations(ApplyResult result)
     {
         result.Result.Operations.AddRange(ConfigCommands.TakeOperations());
         return result;
     }
 
-    // An acquire that was found waiting, or took its place in line, can be granted by the same entry, when its stamp or
-    // its command ended a holder: then this is the answer, and the wait's own end is among the effects.
+    // A queued acquire can be granted by the same entry if that entry's timestamp or command ended a holder's grant.
+    // The grant is then the result, and the end of the wait also appears in the effects.
     private static ApplyResult FinalIfEnded(ApplyResult queued, ApplyEffects effects, int waitsBefore)
     {
         for (int i = waitsBefore; i < effects.WaitsEnded.Count; i++)

@@ -5,12 +5,14 @@ using Coordinator.Raft;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The replicated state of one group: a pure function of the snapshot it began with and the entries applied since.
-/// Invariant: replicas that applied the same entries answer the same and have the same snapshot bytes.
+/// The replicated state of one group. It is a pure function of its initial snapshot and the entries applied since.
+/// Replicas that applied the same entries return the same results and produce the same snapshot bytes.
 /// </summary>
 public sealed partial class CoordinationState
 {
-    /// <summary>By so much the clocks of two silos may differ without anybody having set one.</summary>
+    /// <summary>
+    /// The maximum difference between two silos' clocks that is treated as drift instead of as a clock adjustment.
+    /// </summary>
     internal const long ClocksDifferMs = 10_000;
 
     private readonly DueHeap _due = new();
@@ -38,9 +40,11 @@ public sealed partial class CoordinationState
         ConfigCommands = new ConfigCommands(Config);
     }
 
-    /// <summary>The state at a bootstrap snapshot.</summary>
-    /// <param name="baseRevision">The revision to go on from; not 0 in a group that was rebuilt (rule 19).</param>
-    /// <param name="featureLevel">All programs of the group have to support it (rule 25).</param>
+    /// <summary>Creates the state for a bootstrap snapshot.</summary>
+    /// <param name="baseRevision">
+    /// The revision to continue from. It is nonzero in a group that was rebuilt (rule 19).
+    /// </param>
+    /// <param name="featureLevel">The feature level, which all members of the group must support (rule 25).</param>
     public static CoordinationState Create(
         StateSettings settings, GroupMembership membership, long index, Term term, long baseRevision = 0,
         int featureLevel = FeatureLevels.Known)
@@ -59,7 +63,10 @@ public sealed partial class CoordinationState
         });
     }
 
-    /// <summary>What a peer has that was just made for a group: it hears all else, the level too, from the others.</summary>
+    /// <summary>
+    /// Creates the empty state of a peer that was just added to a group. The peer learns everything else, including the
+    /// feature level, from the other peers.
+    /// </summary>
     public static CoordinationState CreateBlank(Guid clusterId, int group, long index = 0, Term term = default) => Create(
         StateSettings.Default,
         new GroupMembership
@@ -78,19 +85,21 @@ public sealed partial class CoordinationState
 
     public Term AppliedTerm { get; private set; }
 
-    /// <summary>The group's own clock, microseconds (rule 10).</summary>
+    /// <summary>The group's log time, in microseconds (rule 10).</summary>
     public long LogTimeUs { get; private set; }
 
     /// <summary>
-    /// The time of day at the last entry that told it, by the clock of its leader's silo. People are shown it; nothing is decided by it, as it
-    /// may be wrong, and may be set back. 0: nobody has told it.
+    /// The wall-clock time of the last entry that carried one, or 0 if none has. It comes from the leader's silo and is
+    /// only for display, because that clock can be wrong or be set back.
     /// </summary>
     public long UnixMs { get; private set; }
 
-    /// <summary>The number of the last configuration change.</summary>
+    /// <summary>The revision of the last configuration change.</summary>
     public long Revision => Config.Revision;
 
-    /// <summary>What apply may do; the same on every replica (rule 25).</summary>
+    /// <summary>
+    /// The feature level, which determines how entries are applied. It is the same on every replica (rule 25).
+    /// </summary>
     public int FeatureLevel { get; private set; }
 
     public GroupMembership Membership { get; private set; }
@@ -108,31 +117,33 @@ public sealed partial class CoordinationState
     /// <inheritdoc cref="HoldingTable.WaitingCount"/>
     public int WaitingCount => Holdings.WaitingCount;
 
-    /// <summary>How many keys the configuration has now.</summary>
+    /// <summary>The current number of configuration keys.</summary>
     public int KeyCount => Config.Records.Count;
 
-    /// <summary>What the last <see cref="ContentsHash"/> has walked over; 0: there was none.</summary>
+    /// <summary>
+    /// The number of bytes that the last <see cref="ContentsHash"/> call hashed, or 0 if there was no call.
+    /// </summary>
     internal long ComparedBytes { get; private set; }
 
     /// <inheritdoc cref="ConfigStore.Bytes"/>
     public long ConfigurationBytes => Config.Bytes;
 
-    /// <summary>About what a snapshot of all of it needs. No part of the replicated state.</summary>
+    /// <summary>The approximate size of a full snapshot. It is not part of the replicated state.</summary>
     public long Bytes => Config.Bytes + Config.History.Bytes + _size.Bytes;
 
     /// <summary>
-    /// The earliest log time at which a session, a bounded wait, a maximum hold, a lease, a lock delay or the holding
-    /// back of grants ends; <see cref="long.MaxValue"/>: none will.
+    /// The earliest log time at which a session, bounded wait, maximum hold time, lease, lock delay or grace period
+    /// ends, or <see cref="long.MaxValue"/> if there is none.
     /// </summary>
     public long NextDueUs => _due.NextDueUs;
 
     /// <summary>
-    /// A hash over all applied entries and what came of them, carried on by snapshots: equal on replicas that applied
-    /// the same log to the same end (rule 9). Costs nothing to read.
+    /// A running hash of all applied entries and their results, which snapshots preserve. It is equal on replicas that
+    /// applied the same log up to the same index (rule 9), and is free to read.
     /// </summary>
     public ulong Hash => _hash.Value;
 
-    /// <summary>How much the clock has to watch: sessions, waits, holdings, delays, each once.</summary>
+    /// <summary>The number of items with a deadline, such as sessions, waits, grants and lock delays.</summary>
     internal int DueCount => _due.Count;
 
     internal SessionTable Sessions { get; }
@@ -147,7 +158,10 @@ public sealed partial class CoordinationState
 
     private ConfigCommands ConfigCommands { get; }
 
-    /// <summary>Whether it is there and another one's: then it is as if it were not there. One that is not there is nobody's.</summary>
+    /// <summary>
+    /// Returns <see langword="false"/> if a session exists and belongs to another identity, in which case it must
+    /// appear not to exist. Returns <see langword="true"/> for a missing session.
+    /// </summary>
     public bool IsOwnSession(long sessionId, Identity? who) =>
         Sessions.Find(sessionId) is not { } session || Access.IsOwn(session.Owner, who);
 
@@ -157,7 +171,9 @@ public sealed partial class CoordinationState
     internal bool IsEarly(Command command, long unixMs) => command.AcquireLock is { Run: not null } acquire
         && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsGoingOn(acquire, out _);
 
-    /// <summary>The latest log time at which a live session or lease is known to have been kept alive; 0: there is none.</summary>
+    /// <summary>
+    /// Returns the latest log time at which a live session or lease was renewed, or 0 if there is none.
+    /// </summary>
     internal long LastKeptAliveUs() => Math.Max(Sessions.LastKeptAliveUs(), Holdings.LastRenewedUs());
 
     public bool TryGetSessionTtl(long sessionId, out long ttlUs)
@@ -166,7 +182,8 @@ public sealed partial class CoordinationState
         return ttlUs != 0;
     }
 
-    /// <param name="nowUs">As for <see cref="Query(Contracts.Query, long)"/>.</param>
+    /// <summary>Finds the long waits.</summary>
+    /// <param name="nowUs">The current log time, as in <see cref="Query(Contracts.Query, long)"/>.</param>
     public LongWaits FindLongWaits(long nowUs = 0) => LongWaits.Of(Sessions, Math.Max(nowUs, LogTimeUs));
 
     /// <inheritdoc cref="ConfigEventPage.Read"/>
@@ -177,46 +194,56 @@ public sealed partial class CoordinationState
     /// <summary>Runs a query at <see cref="LogTimeUs"/>.</summary>
     public QueryAnswer Query(Query query) => Query(query, nowUs: 0);
 
-    /// <summary>Answers from this replica's state as it is now. A refusal is an answer with an error code.</summary>
-    /// <param name="nowUs">The log time now, where it is known to be later than <see cref="LogTimeUs"/>.</param>
+    /// <summary>
+    /// Runs a query against this replica's current state. A rejected query returns a response with an error code.
+    /// </summary>
+    /// <param name="nowUs">The current log time, if it is known to be later than <see cref="LogTimeUs"/>.</param>
     public QueryAnswer Query(Query query, long nowUs = 0) => StateQueries.Answer(this, query, Math.Max(nowUs, LogTimeUs));
 
-    /// <summary>The same bytes on every replica that applied the same entries.</summary>
+    /// <summary>Writes a snapshot. Replicas that applied the same entries write the same bytes.</summary>
     public void WriteSnapshot(IBufferWriter<byte> output) => Freeze().WriteSnapshot(output);
 
     /// <summary>Returns a hash of the snapshot's bytes. The cost is that of writing a snapshot.</summary>
     public ulong ComputeStateHash() => Freeze().ComputeHash();
 
-    /// <summary>To write the snapshot of now later. Costs a walk over sessions and locks, but not over the configuration.</summary>
-    /// <param name="expectedBytes">About so many for sessions and locks.</param>
+    /// <summary>
+    /// Captures the current state so that its snapshot can be written later. This scans the sessions and locks, but not
+    /// the configuration.
+    /// </summary>
+    /// <param name="expectedBytes">The estimated serialized size of the sessions and locks.</param>
     public FrozenState Freeze(int expectedBytes = 64 * 1024) => new(this, expectedBytes);
 
-    /// <exception cref="InvalidDataException">The bytes are no snapshot; the message names what is wrong.</exception>
+    /// <summary>Reads a state from a snapshot.</summary>
+    /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
     public static CoordinationState ReadSnapshot(ReadOnlyMemory<byte> data) =>
         StateSnapshot.Read(SnapshotReader.Open(data));
 
-    /// <summary>The membership alone: what comes after it is not read.</summary>
-    /// <exception cref="InvalidDataException">The bytes are no snapshot; the message names what is wrong.</exception>
+    /// <summary>Reads only the membership from a snapshot.</summary>
+    /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
     public static GroupMembership ReadMembership(ReadOnlyMemory<byte> data) =>
         SnapshotHeader.Read(SnapshotReader.Open(data)).Membership;
 
-    /// <summary>So many bytes from a snapshot's beginning say its feature level.</summary>
+    /// <summary>The number of bytes at the start of a snapshot that are needed to read its feature level.</summary>
     public const int FeatureLevelBytes = 3 * sizeof(int);
 
-    /// <summary>As <see cref="ReadFeatureLevel"/>, of a snapshot's first <see cref="FeatureLevelBytes"/>, unverified.</summary>
+    /// <summary>
+    /// Reads the feature level from the first <see cref="FeatureLevelBytes"/> bytes of a snapshot. Unlike
+    /// <see cref="ReadFeatureLevel"/>, it does not verify the snapshot.
+    /// </summary>
     public static int PeekFeatureLevel(ReadOnlyMemory<byte> beginning) =>
         SnapshotHeader.ReadFeatureLevel(SnapshotReader.OpenUnverified(beginning));
 
     /// <summary>
-    /// The feature level alone: of a later one nothing else can be read.
+    /// Reads only the feature level, which is the only readable part of a snapshot from a later level.
     /// </summary>
-    /// <exception cref="InvalidDataException">The bytes are no snapshot; the message names what is wrong.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
     public static int ReadFeatureLevel(ReadOnlyMemory<byte> data) =>
         SnapshotHeader.ReadFeatureLevel(SnapshotReader.Open(data));
 
     /// <summary>
-    /// A hash of all that the state holds, <see cref="Hash"/> included (rule 9): unlike that alone it notices contents
-    /// that no entry has made. Costs a walk over sessions and locks; the configuration's part is kept up to date.
+    /// Computes a hash of the state's full contents, including <see cref="Hash"/> (rule 9). Unlike that running hash,
+    /// it detects contents that no entry produced. It scans the sessions and locks, while the configuration's hash is
+    /// maintained incrementally.
     /// </summary>
     public ulong ContentsHash()
     {
@@ -239,14 +266,16 @@ public sealed partial class CoordinationState
     }
 }
 
-/// <summary>Where a state begins: at a group's bootstrap, or at what a snapshot says.</summary>
+/// <summary>The starting point of a state, which is either a group's bootstrap or a snapshot.</summary>
 internal readonly record struct StateOrigin
 {
     public required long Index { get; init; }
 
     public required Term Term { get; init; }
 
-    /// <summary>At first the revision that the group began with: everything up to it is compacted (rule 19).</summary>
+    /// <summary>
+    /// The revision up to which the history is compacted. Initially, it is the group's base revision (rule 19).
+    /// </summary>
     public required long CompactedRevision { get; init; }
 
     public required long Revision { get; init; }

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What ends at a log time: a session, or a bounded wait. <see cref="Id"/> is the index of the entry that created it,
-/// so no two are equal in the order (<see cref="DueUs"/>, <see cref="Id"/>).
+/// An item that ends at a log time, such as a session or a bounded wait. <see cref="Id"/> is the index of the entry
+/// that created it, so the order by (<see cref="DueUs"/>, <see cref="Id"/>) is total.
 /// </summary>
 internal abstract class DueItem(long id)
 {
@@ -10,19 +10,19 @@ internal abstract class DueItem(long id)
 
     public long Id { get; } = id;
 
-    /// <summary>Ends when log time reaches this; <see cref="long.MaxValue"/>: not by time.</summary>
+    /// <summary>The log time at which the item ends, or <see cref="long.MaxValue"/> if it has no deadline.</summary>
     public long DueUs { get; set; } = long.MaxValue;
 
-    /// <summary>The heap's own note of where this is.</summary>
+    /// <summary>The item's position in the heap. Only the heap sets it.</summary>
     public int Slot { get; set; } = NotInHeap;
 
-    /// <summary>What <see cref="StateSize"/> has for it.</summary>
+    /// <summary>The number of bytes that <see cref="StateSize"/> has counted for this item.</summary>
     public int CountedBytes { get; set; }
 }
 
 /// <summary>
-/// A binary heap whose items know their slots, so that one can be moved or taken out: it holds exactly what is alive,
-/// however often sessions are kept alive. The order is total, so what comes out does not depend on the heap's shape.
+/// An indexed binary heap of deadlines. Items can be moved or removed, so the heap contains only live items regardless
+/// of how often sessions are renewed. The order is total, so results do not depend on the heap's layout.
 /// </summary>
 internal sealed class DueHeap
 {
@@ -30,19 +30,19 @@ internal sealed class DueHeap
 
     public int Count => _items.Count;
 
-    /// <summary>In an order that differs between replicas.</summary>
+    /// <summary>The items, in an order that can differ between replicas.</summary>
     public IReadOnlyList<DueItem> Items => _items;
 
-    /// <summary>The earliest due time; <see cref="long.MaxValue"/>: there is none.</summary>
+    /// <summary>The earliest deadline, or <see cref="long.MaxValue"/> if there is none.</summary>
     public long NextDueUs => _items.Count == 0 ? long.MaxValue : _items[0].DueUs;
 
-    /// <summary>The next to end at <paramref name="logTimeUs"/>; it stays in the heap until it is removed.</summary>
+    /// <summary>Returns the next item that is due at <paramref name="logTimeUs"/> without removing it.</summary>
     public DueItem? PeekDue(long logTimeUs) => _items.Count > 0 && _items[0].DueUs <= logTimeUs ? _items[0] : null;
 
     public void Add(DueItem item)
     {
         if (item.Slot != DueItem.NotInHeap)
-            throw new InvalidOperationException($"Item {item.Id} is in the heap already.");
+            throw new InvalidOperationException($"Item {item.Id} is already in the heap.");
         _items.Add(item);
         MoveUp(item, _items.Count - 1);
     }
@@ -50,12 +50,12 @@ internal sealed class DueHeap
     public void Postpone(DueItem item, long dueUs)
     {
         if (dueUs < item.DueUs)
-            throw new InvalidOperationException($"Item {item.Id} may only be postponed.");
+            throw new InvalidOperationException($"The deadline of item {item.Id} cannot be moved earlier.");
         item.DueUs = dueUs;
         MoveDown(item, item.Slot);
     }
 
-    /// <summary>Takes <paramref name="item"/> out, if it is in.</summary>
+    /// <summary>Removes <paramref name="item"/> if it is in the heap.</summary>
     public void Remove(DueItem item)
     {
         int slot = item.Slot;

@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>How many effects of each kind there were before an entry: what it adds behind them goes into the hash.</summary>
+/// <summary>
+/// The number of effects of each kind before an entry is applied. The effects that the entry adds are included in the
+/// state hash.
+/// </summary>
 internal readonly record struct EffectCounts(
     int WaitsEnded, int SessionsEnded, int HoldingsEnded, int ReleasesRequested, int ElectionsChanged, int JobsChanged)
 {
@@ -56,7 +59,7 @@ internal readonly record struct EffectCounts(
     }
 }
 
-/// <summary>A result in the hash of the state.</summary>
+/// <summary>Adds command results to the state hash.</summary>
 internal static class ResultHash
 {
     public static void AddTo(this CommandResult result, ref StateHash hash)

@@ -3,75 +3,89 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What a program can apply (rule 25). A group's own level is replicated and gates what apply may do, so that replicas
-/// of two versions never apply one entry differently.
+/// The feature levels that this version can apply (rule 25). A group's level is replicated and determines how entries
+/// are applied, so replicas of different versions never apply an entry differently.
 /// </summary>
 public static class FeatureLevels
 {
-    /// <summary>Sessions, holdings of all kinds, configuration with its history, and the raising of the level itself.</summary>
+    /// <summary>Sessions, all kinds of grants, configuration with history, and raising the feature level.</summary>
     public const int First = 1;
 
-    /// <summary>The log carries hashes of the state, and a replica that differs takes itself out (rule 9).</summary>
+    /// <summary>
+    /// The log carries state hashes, and a replica with a different hash quarantines itself (rule 9).
+    /// </summary>
     public const int StateHashInLog = 2;
 
-    /// <summary>A group that was restored grants nothing for a while; its snapshots say until when (rule 19).</summary>
+    /// <summary>
+    /// A restored group grants nothing during a grace period, whose end is stored in snapshots (rule 19).
+    /// </summary>
     public const int GrantsHeldBack = 3;
 
     /// <summary>A semaphore's limit can be changed while it is in use.</summary>
     public const int LimitChanges = 4;
 
-    /// <summary>A session may keep a lock that it does not use, until another one wants it.</summary>
+    /// <summary>A session can cache an unused lock until another session requests it.</summary>
     public const int KeptLocks = 5;
 
-    /// <summary>One of a lock's readers may be granted the right to upgrade.</summary>
+    /// <summary>One reader of a lock can hold the right to upgrade.</summary>
     public const int UpgradeableLocks = 6;
 
-    /// <summary>Rights: an access policy that is checked at each entry and each answer, tokens, and the audit log.</summary>
+    /// <summary>
+    /// Access control, which consists of a policy that is checked for every entry and read, access tokens and the audit
+    /// log.
+    /// </summary>
     public const int AccessRights = 7;
 
-    /// <summary>An access policy may have quotas, and a key remembers who has written it.</summary>
+    /// <summary>An access policy can have quotas, and each key records its writer.</summary>
     public const int Quotas = 8;
 
-    /// <summary>Each of a session's holds of one name is released, cancelled and downgraded by itself.</summary>
+    /// <summary>Each of a session's holds on one name is released, canceled and downgraded independently.</summary>
     public const int HoldsApart = 9;
 
-    /// <summary>What gives something back is never refused because a session has too much open.</summary>
+    /// <summary>
+    /// A command that releases something is never rejected because the session has too many open requests.
+    /// </summary>
     public const int ReleasesAlwaysPass = 10;
 
-    /// <summary>The hash of a state has one of each session's results in it, which is kept up to date, in the place of the results.</summary>
+    /// <summary>
+    /// The state hash uses an incrementally maintained hash of each session's results instead of the results
+    /// themselves.
+    /// </summary>
     public const int ResultsHashedAsStored = 10;
 
-    /// <summary>Each of a session's holds of one name ends by its own maximum, and none by another's.</summary>
+    /// <summary>Each of a session's holds on one name has its own maximum hold time.</summary>
     public const int HoldTimesApart = 10;
 
-    /// <summary>Without an access policy, administration can be the operators' alone.</summary>
+    /// <summary>Without an access policy, administration can be restricted to operators.</summary>
     public const int OperatorsAdminister = 10;
 
-    /// <summary>In the audit log nobody but an operator is called as operators are.</summary>
+    /// <summary>The audit log distinguishes the operator from other identities with the same name.</summary>
     public const int OperatorsToldApart = 10;
 
-    /// <summary>A lock may be held at least for a time, whatever becomes of its holder.</summary>
+    /// <summary>A lock can have a minimum hold time, which applies regardless of what happens to its holder.</summary>
     public const int LeastHolds = 10;
 
-    /// <summary>Leases whose renewals have waited are kept alive as sessions are.</summary>
+    /// <summary>Pending lease renewals are batched with session keep-alives.</summary>
     public const int LeasesKeptAlive = 10;
 
-    /// <summary>Scheduled jobs, and locks that are taken for their runs.</summary>
+    /// <summary>Scheduled jobs and the locks for their runs.</summary>
     public const int Jobs = 10;
 
-    /// <summary>An operator may let a restored group grant again at once.</summary>
+    /// <summary>An operator can end the grace period of a restored group early.</summary>
     public const int HoldBackEnds = 10;
 
-    /// <summary>Releases of settings belong to whoever the settings belong to, and silos know which of them are secret.</summary>
+    /// <summary>
+    /// A settings rollout has the same permissions as its settings, and silos know which of those settings are secret.
+    /// </summary>
     public const int Releases = 10;
 
     /// <summary>
-    /// Entries tell the time of day at which they were proposed, for people: settings, grants, forced releases and the audit log have it. The
-    /// audit log is kept without an access policy too, and so is what was held.
+    /// Entries carry the wall-clock time of their proposal, which is recorded with settings, grants, forced releases
+    /// and audit records. The audit log is kept even without an access policy, and past grants are recorded.
     /// </summary>
     public const int TimesOfDay = 10;
 
-    /// <summary>A database keeps entries that were written together in one row.</summary>
+    /// <summary>The database stores entries that were written together in one row.</summary>
     public const int LogBatches = 10;
 
     /// <summary>
@@ -79,16 +93,16 @@ public static class FeatureLevels
     /// </summary>
     public const int YieldingReservations = 11;
 
-    /// <summary>The highest that this program knows.</summary>
+    /// <summary>The highest level that this version supports.</summary>
     public const int Known = YieldingReservations;
 
     /// <summary>
-    /// What the release before this one knows: it serves a group up to there, and a database that has taken no step of a
-    /// higher level.
+    /// The highest level that the previous release supports. That release can serve a group up to this level, on a
+    /// database without schema migrations of a higher level.
     /// </summary>
     public const int KnownBefore = ReleasesAlwaysPass;
 
-    /// <summary>The level from which on a group applies the operation.</summary>
+    /// <summary>Returns the lowest level at which a group can apply an operation.</summary>
     public static int Required(Command.OperationOneofCase operation) => operation switch
     {
         Command.OperationOneofCase.CheckState => StateHashInLog,
@@ -100,7 +114,10 @@ public static class FeatureLevels
         _ => First,
     };
 
-    /// <summary>As for its operation, or higher if a field of it came later and can't be left out.</summary>
+    /// <summary>
+    /// Returns the level that a command requires. It is higher than the operation's level if the command uses a newer
+    /// field that cannot be ignored.
+    /// </summary>
     public static int Required(Command command)
     {
         ArgumentNullException.ThrowIfNull(command);
@@ -112,17 +129,19 @@ public static class FeatureLevels
             : Required(command.OperationCase);
     }
 
-    /// <summary>Why a replica whose program supports too low a level has stopped.</summary>
+    /// <summary>Returns the message for a replica that stopped because it does not support the group's level.</summary>
     internal static string Unsupported(int level, int supported) =>
-        $"The group is at feature level {level}, this program supports {supported}: upgrade this silo.";
+        $"The group is at feature level {level}, but this version supports only level {supported}. Upgrade this server.";
 
-    /// <summary>The command as a program of that level reads it, to which what is later are unknown fields.</summary>
+    /// <summary>
+    /// Returns a command as a version at the given level would read it. Such a version treats newer fields as unknown.
+    /// </summary>
     internal static Command AsReadAt(int level, Command command)
     {
         bool isKnown = Required(command.OperationCase) <= level;
         bool isIdentified = level < AccessRights && command.Identity is not null;
         bool hasLaterQuotas = (level < Quotas && HasQuotas(command)) || (level < Jobs && HasQuotasOfJobs(command));
-        // Also one that the rules refuse: to earlier programs there is nothing to refuse.
+        // Remove even invalid newer fields, because earlier versions do not see them and would not reject the command.
         bool hasLaterField = (command.ReleaseLock is { Result: not null } && level < Jobs) || (command.AcquireLock is { } acquire
             && ((acquire.Kept && level < KeptLocks) || (acquire.Upgradeable && level < UpgradeableLocks)
                 || (acquire.AtLeastUs != 0 && level < LeastHolds) || (acquire.Run is not null && level < Jobs)));
@@ -152,7 +171,7 @@ public static class FeatureLevels
         }
         else if (hasLaterQuotas)
         {
-            // A kind that such a program does not know: it refuses the policy.
+            // An earlier version does not know this quota kind and rejects the policy, so substitute an unknown kind.
             foreach (QuotaLimit limit in known.PutAccessPolicy.Policy.Quotas.SelectMany(quota => quota.Limits).Where(IsOfJobs))
                 limit.Kind = (QuotaKind)int.MaxValue;
         }

@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What became of an operation, as it is kept for repeats: outcome, token, revision and version, never values (rule 14).
+/// The result of an operation as it is stored for retries. It contains the outcome, token, revision and version, but
+/// never values (rule 14).
 /// </summary>
 internal readonly record struct OperationResult(
     ErrorCode Error,
@@ -28,11 +29,14 @@ internal readonly record struct OperationResult(
 
     public static OperationResult Exceeds(ExceededQuota quota) => new(ErrorCode.QuotaExceeded, Outcome.None, Quota: quota);
 
-    /// <param name="tokenGivenBack">Of the grant that came first and was given back; 0: there was none.</param>
+    /// <summary>Creates the result of a cancellation.</summary>
+    /// <param name="tokenGivenBack">
+    /// The token of the grant that the cancellation released, or 0 if there was none.
+    /// </param>
     public static OperationResult Cancelled(long tokenGivenBack = 0) =>
         new(ErrorCode.Ok, Outcome.Cancelled, tokenGivenBack);
 
-    /// <summary>All that a snapshot has of it.</summary>
+    /// <summary>Hashes all fields that a snapshot stores.</summary>
     public void AddTo(ref StateHash hash)
     {
         hash.Add(((long)Error << 32) ^ (long)Outcome);
@@ -73,15 +77,18 @@ internal readonly record struct OperationResult(
         return result;
     }
 
-    /// <param name="waitIndex">Of the acquire, if this is <see cref="Outcome.Queued"/>; otherwise it is left out.</param>
+    /// <summary>Converts the result.</summary>
+    /// <param name="waitIndex">
+    /// The index of the acquire. It is ignored unless the outcome is <see cref="Outcome.Queued"/>.
+    /// </param>
     public ApplyResult ToApplyResult(long waitIndex = 0) => new(
         ToCommandResult(),
         Outcome == Outcome.Queued ? waitIndex : 0,
         Error == ErrorCode.Ok ? null : Message());
 
-    // A session that waits already, by another request, has no token to be told.
+    // A token of 0 means that the session is waiting through another request instead of holding the lock.
     private string Message() => Error == ErrorCode.LockAlreadyHeld && Token == 0
-        ? "This session waits for it already, by another request."
+        ? "This session is already waiting for the resource in another request."
         : Quota is not null ? QuotaRules.Describe(Quota)
         : ErrorText.Of(Error);
 }

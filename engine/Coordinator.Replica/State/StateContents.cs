@@ -2,17 +2,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>What there is in a state, in numbers: for who looks at a file of it.</summary>
+/// <summary>Summary statistics of a state, for inspecting a snapshot file.</summary>
 public sealed record StateContents
 {
     public required int Keys { get; init; }
 
-    /// <summary>Of the keys: those that end with a session.</summary>
+    /// <summary>The number of keys that are bound to a session.</summary>
     public required int BoundKeys { get; init; }
 
     public required int Sessions { get; init; }
 
-    /// <summary>Leases included.</summary>
+    /// <summary>The number of grants, including leases.</summary>
     public required int Holdings { get; init; }
 
     public required int Leases { get; init; }
@@ -21,12 +21,12 @@ public sealed record StateContents
 
     public required long CompactedRevision { get; init; }
 
-    /// <summary>Log time; 0: grants are given.</summary>
+    /// <summary>The log time at which the grace period ends, or 0 if there is none.</summary>
     public required long HeldBackUntilUs { get; init; }
 
     /// <summary>
-    /// For how long after its last sign of life a holder may act on what it has: the longest TTL of a session or a lease,
-    /// and the longest lock delay. Of what is in this state alone; later there may have been longer ones.
+    /// How long a holder can still act on a grant after its last renewal. This is the longest session or lease TTL plus
+    /// the longest lock delay. It covers only this state, and later grants may have had longer times.
     /// </summary>
     public required long LongestHoldUs { get; init; }
 
@@ -59,7 +59,10 @@ public sealed record StateContents
         };
     }
 
-    /// <summary>A key that does not belong to this group in a cluster of so many; null: there is none.</summary>
+    /// <summary>
+    /// Returns a key that does not belong to this group in a cluster with the given number of groups, or
+    /// <see langword="null"/> if there is none.
+    /// </summary>
     public static string? KeyOfOtherGroup(CoordinationState state, int groups)
     {
         ArgumentNullException.ThrowIfNull(state);
@@ -72,7 +75,7 @@ public sealed record StateContents
         return null;
     }
 
-    // What is kept from everybody for longer is so at its last holder's wish, who doesn't act on it any more.
+    // A longer delay comes from a minimum hold time, whose holder has already stopped using the resource.
     private static readonly long LockDelayMaxUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
     private static long LongestHold(CoordinationState state, List<Claim> claims, Func<Claim, long> leaseUs)
@@ -92,7 +95,8 @@ public sealed record StateContents
             foreach (Resource resource in state.Holdings.Of(kind).All())
                 longestUs = Math.Max(longestUs, resource.Delay is { } delay ? Math.Min(delay.DueUs - state.LogTimeUs, LockDelayMaxUs) : 0);
         }
-        // A file of a group that was itself restored: its holders before may live on for as long.
+        // If the saved group was itself in a grace period, the holders from before that restore can be active until it
+        // ends.
         return Math.Max(longestUs, state.Holdings.HeldBackUntilUs == 0 ? 0 : state.Holdings.HeldBackUntilUs - state.LogTimeUs);
     }
 }

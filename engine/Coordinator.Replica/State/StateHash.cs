@@ -4,8 +4,9 @@ using System.Numerics;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A 64-bit hash of a sequence of numbers, texts and bytes: the same in every process and on every machine, unlike
-/// those of the runtime. Finds replicas that differ by a fault (rule 9); resists nobody who builds collisions.
+/// A 64-bit hash of a sequence of numbers, strings and bytes. Unlike the runtime's hash codes, it is the same in every
+/// process and on every machine. It detects accidental differences between replicas (rule 9) and is not
+/// collision-resistant.
 /// </summary>
 internal struct StateHash(ulong value)
 {

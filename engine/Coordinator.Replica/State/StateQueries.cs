@@ -3,12 +3,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Answers queries from one state. Times are spans of log time, up to now and not up to the last entry, which may be long ago;
-/// every answer says what it reflects.
+/// Serves queries from a state. Durations are in log time and are measured to the current time, because the last entry
+/// can be old. Every response includes the log position that it reflects.
 /// </summary>
 internal static class StateQueries
 {
-    /// <param name="nowUs">The log time now; not before that of the state.</param>
+    /// <summary>Runs a query.</summary>
+    /// <param name="nowUs">The current log time, which is not earlier than the state's log time.</param>
     public static QueryAnswer Answer(CoordinationState state, Query query, long nowUs)
     {
         var answer = new QueryAnswer
@@ -46,7 +47,7 @@ internal static class StateQueries
                 or Query.QueryOneofCase.ListQuotas =>
                 WithCode(answer, AccessQueries.Answer(state, query, nowUs, answer)),
             Query.QueryOneofCase.ListJobs => WithCode(answer, JobQueries.Answer(state, query.ListJobs, nowUs, answer)),
-            _ => throw new InvalidOperationException($"{query.QueryCase} passed the rules but is no query."),
+            _ => throw new InvalidOperationException($"The unknown query {query.QueryCase} passed validation."),
         };
     }
 
@@ -83,7 +84,7 @@ internal static class StateQueries
     {
         if (HoldingQueries.FindWait(state, query) is not { } claim)
             return Refuse(answer, ErrorCode.NotWaiting);
-        // Together they have to fit one answer.
+        // All resources must fit in one response, so they share the size limit.
         foreach (ClaimPart part in claim.Parts)
             answer.Locks.Add(HoldingQueries.Describe(part.Resource, nowUs, upTo: claim, HoldingQueries.BytesMax / claim.Parts.Count));
         return answer;
@@ -146,14 +147,15 @@ internal static class StateQueries
         {
             SessionId = session.Id,
             TtlUs = session.TtlUs,
-            // A keep-alive counts from the leader's clock, which a follower may know late: never more than the TTL is told.
+            // A keep-alive uses the leader's clock, which a follower may know late. Never report more than the TTL.
             RemainingUs = Math.Clamp(session.DueUs - nowUs, 0, session.TtlUs),
             Metadata = session.Metadata,
             Caller = session.Owner.Name,
             Waiting = session.Waits.Count,
             AgeUs = nowUs - session.CreatedUs,
         };
-        // The list's own order is not part of the state: a replica that began with a snapshot has another.
+        // Sort the names, because the list's order is not part of the state and differs on a replica that loaded a
+        // snapshot.
         var names = new List<string>(session.Holdings.Count);
         foreach (Claim holding in session.Holdings)
         {
@@ -175,7 +177,9 @@ internal static class StateQueries
         return answer;
     }
 
-    /// <summary>What fits on a page: so many items, so many bytes, but always one item, so that listings get on.</summary>
+    /// <summary>
+    /// Enforces the item and size limits of a page. It always accepts the first item, so that paging makes progress.
+    /// </summary>
     internal struct Page(int limit)
     {
         private int _items = QueryRules.PageItems(limit);

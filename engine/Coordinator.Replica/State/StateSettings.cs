@@ -1,59 +1,69 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The limits that applying an entry depends on. Part of the replicated state and of its snapshots, never read from a
-/// replica's own options: two replicas with different limits would apply the same log to different states.
+/// The limits that affect how entries are applied. They are part of the replicated state and its snapshots, and never
+/// come from a replica's options. Replicas with different limits would produce different states from the same log.
 /// </summary>
 public sealed record StateSettings
 {
     public static readonly StateSettings Default = new();
 
-    /// <summary>Most waiters in one resource's queue.</summary>
+    /// <summary>The maximum number of waiters in one resource's queue.</summary>
     public int WaitersPerResource { get; init; } = 1024;
 
     /// <summary>
-    /// Most resources that one session holds and waits for, both together: so a grant to a waiter cannot exceed it.
+    /// The maximum number of resources that one session holds or waits for. Waits count too, so granting a waiter never
+    /// exceeds the limit.
     /// </summary>
     public int HoldingsPerSession { get; init; } = 1024;
 
     /// <summary>
-    /// Most request ids that one session has in its table: stored results and waits. From <see cref="FeatureLevels.ReleasesAlwaysPass"/> on
-    /// without those of what gives something back.
+    /// The maximum number of stored results and waits in one session's request table. From
+    /// <see cref="FeatureLevels.ReleasesAlwaysPass"/>, releases and downgrades do not count.
     /// </summary>
     public int OpenRequestsPerSession { get; init; } = 1024;
 
     public int SessionsMax { get; init; } = 100_000;
 
-    /// <summary>Most keys that end with one session.</summary>
+    /// <summary>The maximum number of keys that are bound to one session.</summary>
     public int KeysPerSession { get; init; } = 1024;
 
-    /// <summary>Most keys that one command changes. The end of a session takes all of its keys, whatever this is.</summary>
+    /// <summary>
+    /// The maximum number of keys that one command changes. Ending a session deletes all of its keys regardless of this
+    /// limit.
+    /// </summary>
     public int KeysPerRevision { get; init; } = 10_000;
 
-    /// <summary>Most revisions before the present one that can be read and watched.</summary>
+    /// <summary>The maximum number of past revisions that can be read and watched.</summary>
     public int HistoryRevisions { get; init; } = 100_000;
 
-    /// <summary>A revision that is older, in log time, is compacted when the next entry is applied. Microseconds.</summary>
+    /// <summary>
+    /// The maximum age of a revision, in microseconds of log time. An older revision is compacted when the next entry
+    /// is applied.
+    /// </summary>
     public long HistoryAgeUs { get; init; } = 24 * 3600 * 1_000_000L;
 
-    /// <summary>Most bytes of keys and replaced values that the history keeps.</summary>
+    /// <summary>The maximum size of the keys and replaced values in the history.</summary>
     public long HistoryBytes { get; init; } = 16 * 1024 * 1024;
 
     public int LeasesMax { get; init; } = 100_000;
 
-    /// <summary>How often one session may enter a lock that it holds.</summary>
+    /// <summary>The maximum number of reentrant holds that a session can have on one lock.</summary>
     public int ReentriesPerHolding { get; init; } = 1024;
 
-    /// <summary>How many forced releases the audit list keeps.</summary>
+    /// <summary>The number of forced releases that are retained.</summary>
     public int ForcedReleasesKept { get; init; } = 1000;
 
     /// <summary>
-    /// While no access policy is enabled, whoever a silo has admitted may do everything but administer: that its operator does. Of
-    /// groups that are made from level 10 on; earlier ones have let everybody administer, and go on so.
+    /// Whether only the operator can administer the cluster while no access policy is enabled. Other admitted callers
+    /// can do everything else. This applies to groups created at level 10 or later. In older groups, all callers can
+    /// still administer.
     /// </summary>
     public bool OperatorsAdminister { get; init; }
 
-    /// <summary>Null when every limit is at least one, otherwise the name of the one that is not.</summary>
+    /// <summary>
+    /// Returns the name of a limit that is less than 1, or <see langword="null"/> if all limits are valid.
+    /// </summary>
     internal string? Problem() =>
         WaitersPerResource < 1 ? nameof(WaitersPerResource)
         : HoldingsPerSession < 1 ? nameof(HoldingsPerSession)

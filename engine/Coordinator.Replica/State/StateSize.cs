@@ -3,9 +3,8 @@ using System.Text;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// About how much of a snapshot sessions take, with their requests and all that they and leases hold and wait for. No part of the
-/// replicated state: the fixed part of a record is a guess. Invariant: what something was counted with goes when it ends, whatever has
-/// become of it.
+/// Estimates the snapshot size of sessions, their requests, and all grants and waits. The estimate is not part of the
+/// replicated state. When an item ends, exactly the amount that was counted for it is subtracted.
 /// </summary>
 internal sealed class StateSize
 {
@@ -24,7 +23,7 @@ internal sealed class StateSize
 
     public void Count(Session session) => Count(session, SessionBytes + Of(session.Metadata) + Of(session.Owner));
 
-    /// <summary>Also again, when it has changed.</summary>
+    /// <summary>Counts a claim, or recounts it after a change.</summary>
     public void Count(Claim claim)
     {
         int bytes = ClaimBytes + Of(claim.Label) + Of(claim.TraceId) + Of(claim.Value) + (claim.Lease is { } lease ? Of(lease.Owner) : 0);
@@ -35,7 +34,7 @@ internal sealed class StateSize
         Count(claim, bytes);
     }
 
-    /// <summary>Also again, when it has changed.</summary>
+    /// <summary>Counts a job, or recounts it after a change.</summary>
     public void Count(Job job)
     {
         int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "") + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
@@ -45,12 +44,14 @@ internal sealed class StateSize
         Count(job, bytes);
     }
 
-    /// <param name="times">1: it is remembered; -1: it is forgotten.</param>
+    /// <summary>Counts a resource.</summary>
+    /// <param name="times">1 if the resource is added, or -1 if it is removed.</param>
     public void Count(Resource resource, int times) => Bytes += times * (ResourceBytes + Of(resource.Name));
 
     public void Forget(DueItem ended) => Count(ended, 0);
 
-    /// <param name="added">Below 0: so many have gone.</param>
+    /// <summary>Counts stored requests.</summary>
+    /// <param name="added">The number of added requests, which is negative for removals.</param>
     public void CountRequests(int added) => Bytes += (long)added * RequestBytes;
 
     private void Count(DueItem item, int bytes)

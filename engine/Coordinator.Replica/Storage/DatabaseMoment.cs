@@ -1,10 +1,12 @@
 namespace Coordinator.Replica.Storage;
 
-/// <summary>Where a database's own history stands.</summary>
-/// <remarks>A server may not tell all of it: then that is 0, and nothing vouches for anything.</remarks>
-/// <param name="System">PostgreSQL's system identifier: of the cluster of databases, given by initdb.</param>
-/// <param name="Timeline">Another one begins with each promotion and each recovery to a point in time.</param>
-/// <param name="Lsn">A position of its write-ahead log that is certainly reached, and at the latest flushed.</param>
+/// <summary>A position in a database's history.</summary>
+/// <remarks>A value that the server does not report is 0, and the position then proves nothing.</remarks>
+/// <param name="System">PostgreSQL's system identifier, which initdb assigns to the database cluster.</param>
+/// <param name="Timeline">The timeline, which changes with each promotion and point-in-time recovery.</param>
+/// <param name="Lsn">
+/// A write-ahead log position that has definitely been reached and is not beyond the flushed position.
+/// </param>
 public readonly record struct DatabaseMoment(long System, long Timeline, long Lsn)
 {
     /// <summary>
@@ -13,7 +15,10 @@ public readonly record struct DatabaseMoment(long System, long Timeline, long Ls
     /// </summary>
     public long Origin { get; init; }
 
-    /// <summary>Whether the same history has gone on since then. False is no proof of a loss: each fail-over begins another timeline.</summary>
+    /// <summary>
+    /// Returns whether this position continues the same history as an earlier one. A result of <see langword="false"/>
+    /// does not prove data loss, because every failover starts a new timeline.
+    /// </summary>
     public bool Continues(DatabaseMoment earlier) =>
         Timeline != 0 && System == earlier.System && Timeline == earlier.Timeline && Lsn >= earlier.Lsn;
 }

@@ -4,10 +4,18 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>All that storage holds of a peer, read after its activation committed (rule 2), checksums verified.</summary>
-/// <param name="StorageId">Given at bootstrap, random, listed in the replicated configuration (rule 1).</param>
-/// <param name="Snapshot">Data, index and term; its ConfState is inside the data. Every peer has one from bootstrap on.</param>
-/// <param name="Entries">Contiguous; may begin at or before the snapshot's index (the tail kept for slow followers).</param>
+/// <summary>
+/// All stored data of a peer, read after its activation committed (rule 2) and verified against its checksums.
+/// </summary>
+/// <param name="StorageId">
+/// A random ID that is assigned at bootstrap and listed in the replicated membership (rule 1).
+/// </param>
+/// <param name="Snapshot">
+/// The snapshot's data, index and term. The membership is inside the data. Every peer has a snapshot from bootstrap on.
+/// </param>
+/// <param name="Entries">
+/// Consecutive entries. They can start at or before the snapshot's index if a tail is retained for slow followers.
+/// </param>
 public sealed record LoadedPeer(
     PeerKey Key,
     Guid StorageId,
@@ -17,23 +25,30 @@ public sealed record LoadedPeer(
     StoredSnapshot Snapshot,
     IReadOnlyList<Entry> Entries)
 {
-    /// <summary>What this peer has seen of the others' storage.</summary>
+    /// <summary>The progress of the other peers' storage that this peer has seen.</summary>
     public IReadOnlyList<PeerSighting> Sightings { get; init; } = [];
 
-    /// <summary>Of the database that all this was read from.</summary>
+    /// <summary>The position of the database from which the data was read.</summary>
     public DatabaseMoment Moment { get; init; }
 
-    /// <summary>Of damaged storage, which row it is, and what is wrong with it; null: it is whole.</summary>
+    /// <summary>
+    /// A description of the damaged row and its problem, or <see langword="null"/> if the storage is intact.
+    /// </summary>
     public string? Damage { get; private init; }
 
-    /// <summary>Of storage in which a row does not fit its checksum, or is missing: nothing else of it counts.</summary>
+    /// <summary>
+    /// Creates the result for storage with a missing row or a checksum mismatch. None of its other data is used.
+    /// </summary>
     public static LoadedPeer Damaged(PeerKey key, Guid storageId, string row) =>
         new(key, storageId, 0, 0, default, new StoredSnapshot(new SnapshotPointer(0, 0, 0, default, 0, 0), default), [])
         {
             Damage = row,
         };
 
-    /// <summary>What a replica holds that cannot read its stored state: the position, nothing else. It never runs.</summary>
+    /// <summary>
+    /// Returns a copy with only the log position and an empty state, for a replica that cannot read its stored state.
+    /// Such a replica never runs.
+    /// </summary>
     internal LoadedPeer WithBlankState()
     {
         SnapshotPointer pointer = Snapshot.Pointer;

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>What one peer has stored, where memory takes the place of a database: its row, its log, its snapshots.</summary>
+/// <summary>An in-memory replacement for one peer's database storage, with its row, log and snapshots.</summary>
 internal class MemoryRow
 {
     public required PeerKey Key { get; init; }
@@ -32,7 +32,9 @@ internal class MemoryRow
         Sightings = Sightings,
     };
 
-    /// <summary>Does what the write says; whether it may is for the caller to know (rules 3 and 8).</summary>
+    /// <summary>
+    /// Applies a write. The caller is responsible for checking that the write is allowed (rules 3 and 8).
+    /// </summary>
     public void Apply(PeerWrite write)
     {
         WriteSeq = write.WriteSeq;
@@ -51,7 +53,7 @@ internal class MemoryRow
             RemoveThrough(write.CompactThrough);
     }
 
-    /// <summary>Writes a snapshot beside the one in force, and says how many bytes it has.</summary>
+    /// <summary>Stores a snapshot in addition to the current one, and returns its size in bytes.</summary>
     public long Store(SnapshotBytes snapshot)
     {
         byte[] data = [.. snapshot.Source.Chunks().SelectMany(chunk => chunk.ToArray())];
@@ -59,7 +61,7 @@ internal class MemoryRow
         return data.Length;
     }
 
-    /// <summary>Removes the snapshots that no write can switch to any more.</summary>
+    /// <summary>Removes the snapshots that no write can switch to anymore.</summary>
     public void KeepOnly(SnapshotPointer inForce)
     {
         foreach ((long Epoch, long Id) chunk in Chunks.Keys.Where(chunk => chunk.CompareTo((inForce.Epoch, inForce.Id)) < 0).ToArray())

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>Which peer of which group: the key of everything that is stored.</summary>
+/// <summary>Identifies a peer within a group. It is the key of all stored data.</summary>
 public readonly record struct PeerKey(int Group, PeerId Peer)
 {
     public override string ToString() => $"{Group}/{Peer}";

@@ -2,5 +2,5 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>What a peer has heard of another one's storage, in that one's own words.</summary>
+/// <summary>The progress of another peer's storage, as that peer reported it.</summary>
 public readonly record struct PeerSighting(PeerId Peer, StorageMark Mark);

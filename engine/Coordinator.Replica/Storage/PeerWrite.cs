@@ -2,27 +2,27 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>
-/// One fenced write of one peer: HardState, log tail, snapshot pointer and compaction, all or nothing.
-/// It lands only on a row with this <see cref="Epoch"/> and <c>write_seq = WriteSeq - 1</c>, a term not above and a
-/// commit index not above the new ones, and no other vote in the same term (rule 3).
-/// </summary>
+/// <summary>One atomic, fenced write of a peer's hard state, log tail, snapshot pointer and compaction.</summary>
+/// <remarks>
+/// It succeeds only if the row has this <see cref="Epoch"/> and <c>write_seq = WriteSeq - 1</c>. The term and commit
+/// index must not decrease, and the vote must not change within a term (rule 3).
+/// </remarks>
 public sealed record PeerWrite
 {
     public required PeerKey Key { get; init; }
 
-    /// <summary>The activation that writes.</summary>
+    /// <summary>The epoch of the writing activation.</summary>
     public required long Epoch { get; init; }
 
-    /// <summary>The number that this write gives the row; the row must hold the one before.</summary>
+    /// <summary>The sequence number of this write. The row must have the previous number.</summary>
     public required long WriteSeq { get; init; }
 
-    /// <summary>Always the whole HardState; its commit index is at most the last index stored after this write.</summary>
+    /// <summary>The complete hard state. Its commit index is at most the last stored index after this write.</summary>
     public required HardState HardState { get; init; }
 
     /// <summary>
-    /// Entries to append, contiguous, possibly none. All stored entries from the first one's index on are removed
-    /// first; that index is above the stored commit index.
+    /// The consecutive entries to append, if any. All stored entries at or after the first one's index are removed
+    /// first. That index is above the stored commit index.
     /// </summary>
     public IReadOnlyList<Entry> Entries { get; init; } = [];
 
@@ -30,27 +30,33 @@ public sealed record PeerWrite
     public SnapshotPointer? Snapshot { get; init; }
 
     /// <summary>
-    /// With <see cref="Snapshot"/> from a leader: the whole stored log goes before <see cref="Entries"/> are appended.
+    /// Whether the whole stored log is removed before <see cref="Entries"/> are appended. Used when
+    /// <see cref="Snapshot"/> comes from a leader.
     /// </summary>
     public bool ReplaceLog { get; init; }
 
-    /// <summary>What the peer has seen of the others' storage, in the place of what is stored of that; null: as it was.</summary>
+    /// <summary>
+    /// The new record of the other peers' storage progress, or <see langword="null"/> to keep the stored record.
+    /// </summary>
     public IReadOnlyList<PeerSighting>? Sightings { get; init; }
 
-    /// <summary>Remove stored entries up to and with this index; 0: none. At most the snapshot's index.</summary>
+    /// <summary>
+    /// The index up to and including which stored entries are removed, or 0 for none. It is at most the snapshot's
+    /// index.
+    /// </summary>
     public long CompactThrough { get; init; }
 }
 
-/// <summary>Names a snapshot in storage. The switch to it is one field of one fenced write.</summary>
-/// <param name="Epoch">The activation that wrote the chunks.</param>
-/// <param name="Id">Counts up within an activation.</param>
-/// <param name="Chunks">How many chunks hold its bytes.</param>
-/// <param name="Bytes">Length of the data.</param>
+/// <summary>Identifies a stored snapshot. A single fenced write switches to it.</summary>
+/// <param name="Epoch">The epoch of the activation that wrote the chunks.</param>
+/// <param name="Id">A sequence number within the activation.</param>
+/// <param name="Chunks">The number of chunks.</param>
+/// <param name="Bytes">The length of the data.</param>
 public sealed record SnapshotPointer(long Epoch, long Id, long Index, Term Term, int Chunks, long Bytes)
 {
-    /// <summary>Every chunk but the last has this many bytes (rule 8).</summary>
+    /// <summary>The size of every chunk except the last (rule 8).</summary>
     public const int ChunkBytes = 1024 * 1024;
 
-    /// <summary>How many chunks hold <paramref name="bytes"/> bytes.</summary>
+    /// <summary>Returns the number of chunks needed for <paramref name="bytes"/> bytes.</summary>
     public static int ChunksOf(long bytes) => checked((int)((bytes + ChunkBytes - 1) / ChunkBytes));
 }

@@ -3,10 +3,13 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// What Raft reads of a peer: the mirror of its durable log, and a snapshot that is taken at the moment when one has to be
-/// sent. The stored one would do, but would have to stay in memory for it, as long as the state itself; and it may lack a
-/// member that has joined since.
+/// Raft's view of a peer's storage. It consists of the mirror of the durable log and a snapshot that is taken when one
+/// must be sent.
 /// </summary>
+/// <remarks>
+/// The stored snapshot is not used, because it would have to stay in memory next to the state and may lack a member
+/// that joined later.
+/// </remarks>
 internal sealed class ReplicaLog(MemoryStorage mirror, Func<Snapshot> take) : IRaftStorage
 {
     public long FirstIndex => mirror.FirstIndex;

@@ -1,16 +1,20 @@
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
-/// How far a peer's storage has certainly come: its latest activation, and the last write that held a promise (a term, a
-/// vote, entries, a snapshot). Storage that is behind a mark of it went back in time.
+/// The confirmed progress of a peer's storage. It consists of the latest activation and the last write that contained a
+/// promise (a term, vote, entries or snapshot). Storage that is behind one of its marks was rolled back.
 /// </summary>
-/// <param name="Epoch">0: none known.</param>
-/// <param name="WriteSeq">Writes of a commit index or of marks alone don't count: to lose one loses nothing.</param>
+/// <param name="Epoch">The latest epoch, or 0 if none is known.</param>
+/// <param name="WriteSeq">
+/// The sequence number of the last promised write. Writes of only a commit index or marks do not count, because losing
+/// them is harmless.
+/// </param>
 public readonly record struct StorageMark(Guid StorageId, long Epoch, long WriteSeq)
 {
     /// <summary>
-    /// Whether storage that has come this far has all that it had then. Of two marks of a history that went on, the later one
-    /// covers the other: an activation begins with all writes of the ones before.
+    /// Returns whether storage at this mark contains everything that it had at <paramref name="then"/>. Without a
+    /// rollback, a later mark always covers an earlier one, because an activation starts with all writes of its
+    /// predecessors.
     /// </summary>
     public bool Covers(StorageMark then) => Epoch >= then.Epoch && WriteSeq >= then.WriteSeq;
 }

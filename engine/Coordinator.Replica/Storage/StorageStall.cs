@@ -1,10 +1,11 @@
 namespace Coordinator.Replica;
 
-/// <summary>
-/// How long a leader's storage has answered nothing that was begun. The others commit without its own write, so it could go
-/// on for long; but it can confirm no read, and what it has not stored only grows. Invariant: one that cannot store holds
-/// nobody for longer than twice the budget.
-/// </summary>
+/// <summary>Measures how long a leader's storage has not responded.</summary>
+/// <remarks>
+/// The other peers can commit without the leader's write, so a stall could last indefinitely. However, the leader
+/// cannot confirm reads, and its unwritten data keeps growing. A stalled leader therefore blocks the group for at most
+/// twice the budget.
+/// </remarks>
 internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
 {
     private readonly long _budgetUs = replica.Options.StorageBudgetElections * replica.Options.ElectionTimeoutUs;
@@ -13,11 +14,17 @@ internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
 
     public void WriteBegins() => _writeBegunUs = replica.NowUs;
 
-    /// <summary>Of a write, or of a read of the epoch: a log that cannot be flushed stops the one and not the other.</summary>
+    /// <summary>
+    /// Returns the longer of the pending write's age and the time since the last epoch confirmation. A write-ahead log
+    /// that cannot be flushed stalls writes but not reads.
+    /// </summary>
     public long LastsUs() =>
         Math.Max(replica.Writes.InFlight is null ? 0 : replica.NowUs - _writeBegunUs, replica.NowUs - epochs.ConfirmedUs);
 
-    /// <summary>Once a tick of a leader: whether it is time to let another one lead. After a pause of its own the storage has a tick to answer.</summary>
+    /// <summary>
+    /// Returns whether the leader should transfer leadership now. Called once per tick. After a process pause, the
+    /// storage gets one more tick to respond.
+    /// </summary>
     public bool TryTransfer(long sinceLastTickUs)
     {
         bool isPaused = sinceLastTickUs > 2 * replica.Options.TickUs;
@@ -27,7 +34,10 @@ internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
         return true;
     }
 
-    /// <summary>Nobody took the leadership over in time: without a word from this leader the others elect by themselves.</summary>
+    /// <summary>
+    /// Returns whether the transfer failed to complete in time. The leader then stops its heartbeats, so that the other
+    /// peers elect a new leader.
+    /// </summary>
     public bool IsHopeless() => HasUsed(2);
 
     private bool HasUsed(int budgets) => _budgetUs > 0 && LastsUs() >= budgets * _budgetUs;

@@ -1,37 +1,49 @@
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
-/// What is kept of a peer's storage outside of its database: "the file beside the silo", which in the Orleans host is a row
-/// beside the grain directory. Invariant: durable before the activation that it names says anything.
+/// The durability marker, which records a peer's storage progress outside its database. It is a file on the silo, or in
+/// the Orleans host, a row in the grain directory's database.
 /// </summary>
-/// <param name="Moment">Of the database, as that activation found it.</param>
-/// <param name="Verdict">The storage was found to have gone back in time, and why; null: it was not.</param>
+/// <remarks>The marker is durable before the activation that it names sends any promise.</remarks>
+/// <param name="Moment">The database position when that activation started.</param>
+/// <param name="Verdict">A description of a detected rollback, or <see langword="null"/> if none was detected.</param>
 public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, string? Verdict = null)
 {
-    /// <summary>What a verdict calls the witness that has seen more than the storage has.</summary>
-    public const string Title = "the witness that is kept apart from it";
+    /// <summary>The name of the durability marker in a verdict.</summary>
+    public const string Title = "the durability marker";
 
-    /// <summary>The verdict on storage that this far is all that is left of, where a witness has seen more.</summary>
+    /// <summary>
+    /// Returns the verdict for storage that is behind the progress that the durability marker recorded.
+    /// </summary>
     public static string Against(StorageMark stored, StorageMark seen) =>
-        $"The database went back in time: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, and {Title} has seen activation {seen.Epoch} and write {seen.WriteSeq}.";
+        $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, but {Title} records activation {seen.Epoch} and write {seen.WriteSeq}.";
 }
 
-/// <summary>What an activation is given to compare its storage with.</summary>
-/// <param name="File">As it was read before the activation; null: there is none.</param>
+/// <summary>The data with which an activation verifies its storage.</summary>
+/// <param name="File">
+/// The durability marker as it was read before the activation, or <see langword="null"/> if there is none.
+/// </param>
 public sealed record StorageEvidence(StorageWitness? File)
 {
-    /// <summary>An operator vouches for the database as it is: nothing is compared.</summary>
+    /// <summary>Whether an operator has declared the database trustworthy, in which case nothing is compared.</summary>
     public bool IsTrusted { get; init; }
 
-    /// <summary>The others store in the same database: what they have seen went back with it, and nobody is asked.</summary>
+    /// <summary>
+    /// Whether the other peers use the same database. They are then not queried, because their records would have been
+    /// rolled back too.
+    /// </summary>
     public bool IsShared { get; init; }
 
     public bool AsksOthers => !IsTrusted && !IsShared;
 
     /// <summary>
-    /// What the file says against the storage; null: nothing. Its epoch is on disk before that activation says anything, so
-    /// a row from before it is always found. Its write_seq may lag.
+    /// Returns a description of the rollback that the durability marker reveals, or <see langword="null"/> if there is
+    /// none.
     /// </summary>
+    /// <remarks>
+    /// The marker's epoch is durable before that activation participates, so a row from before it is always detected.
+    /// The marker's write_seq can lag.
+    /// </remarks>
     public string? VerdictOn(LoadedPeer loaded)
     {
         ArgumentNullException.ThrowIfNull(loaded);

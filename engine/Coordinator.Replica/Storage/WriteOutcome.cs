@@ -1,22 +1,26 @@
 namespace Coordinator.Replica.Storage;
 
-/// <summary>What became of one <see cref="PeerWrite"/>. Everything but <see cref="Committed"/> ends the activation's
-/// use of its storage until it has activated again (rule 4).</summary>
+/// <summary>
+/// The outcome of a <see cref="PeerWrite"/>. After any outcome except <see cref="Committed"/>, the peer must reactivate
+/// before it uses its storage again (rule 4).
+/// </summary>
 public enum WriteOutcome
 {
-    /// <summary>Durable, confirmed by the server without a doubt.</summary>
+    /// <summary>The database server confirmed that the write is durable.</summary>
     Committed,
 
-    /// <summary>The row was there and free but did not match: another activation, another write_seq, or a lost vote.</summary>
+    /// <summary>The row exists and was not locked, but its epoch, write_seq or vote did not match.</summary>
     Fenced,
 
-    /// <summary>The row was locked by somebody else; nothing was written.</summary>
+    /// <summary>Another transaction had locked the row, and nothing was written.</summary>
     Busy,
 
-    /// <summary>The connection broke or the server warned: it may have landed, or land later.</summary>
+    /// <summary>
+    /// The connection failed or the server sent a warning. The write may have been committed or may still be committed.
+    /// </summary>
     Unknown,
 
-    /// <summary>The server refused the statement: nothing was written.</summary>
+    /// <summary>The database server rejected the statement, and nothing was written.</summary>
     Failed,
 
     /// <summary>The peer has no row.</summary>

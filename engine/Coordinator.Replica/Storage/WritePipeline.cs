@@ -4,11 +4,11 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>
-/// What Raft wants durable, gathered into one write at a time (rule 3). Invariant: a deferred message leaves only
-/// when all that was asked for before it has committed (rule 5): a vote, a vote request or an acknowledgement never names
-/// a term, a vote or a log that a restart could forget.
-/// </summary>
+/// <summary>Batches the data that Raft needs persisted, with one write in flight at a time (rule 3).</summary>
+/// <remarks>
+/// A deferred message is released only after all preceding data has been committed (rule 5). A vote, vote request or
+/// acknowledgment therefore never depends on state that a restart could lose.
+/// </remarks>
 internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sightings sightings, ReplicaOptions options)
 {
     private readonly List<DeferredMessage> _deferred = [];
@@ -30,36 +30,42 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
 
     public PeerWrite? InFlight { get; private set; }
 
-    /// <summary>The last write that is known to have committed.</summary>
+    /// <summary>The sequence number of the last write that is known to be committed.</summary>
     public long AcknowledgedWriteSeq { get; private set; } = loaded.WriteSeq;
 
-    /// <summary>The last of those that holds a promise: more than a commit index or sightings. As loaded it is the last of all.</summary>
+    /// <summary>
+    /// The sequence number of the last committed write that contains a promise, and not only a commit index or
+    /// sightings. After loading, it is the last stored write.
+    /// </summary>
     public long PromisedWriteSeq { get; private set; } = loaded.WriteSeq;
 
     /// <summary>The last index of the durable log.</summary>
     public long DurableLastIndex { get; private set; } =
         loaded.Entries.Count > 0 ? loaded.Entries[^1].Index : loaded.Snapshot.Pointer.Index;
 
-    /// <summary>The commit index in storage: what a restart would know.</summary>
+    /// <summary>The stored commit index, which is the one that would be known after a restart.</summary>
     public long StoredCommitIndex => _stored.Commit;
 
-    /// <summary>Bytes of entries not yet durable here.</summary>
+    /// <summary>The size of the entries that are not yet durable locally.</summary>
     public long UnwrittenBytes { get; private set; }
 
     public SnapshotPointer SnapshotInForce => _pointerInForce!;
 
-    /// <summary>A snapshot from the leader whose chunks have to be written before anything after it.</summary>
+    /// <summary>A leader's snapshot whose chunks must be written before any later data.</summary>
     public Snapshot? Installing => _install;
 
-    /// <summary>The chunks of <see cref="Installing"/> are written; it waits for its write, or that is on its way.</summary>
+    /// <summary>
+    /// Whether the chunks of <see cref="Installing"/> are written, and the write that switches to it is pending or in
+    /// flight.
+    /// </summary>
     public bool IsInstallPrepared => _install is not null && ReferenceEquals((_prepared ?? _inFlightSnapshot)?.Snapshot, _install);
 
-    /// <summary>Takes over what one StorageAppend message asks for.</summary>
+    /// <summary>Adds the data of a StorageAppend message.</summary>
     public void Add(Message append, long nowUs)
     {
         if (append.Snapshot is { } snapshot)
         {
-            // What was pending lies below the snapshot, or conflicts with it.
+            // The pending entries either precede the snapshot or conflict with it.
             foreach (Entry entry in _pending)
                 UnwrittenBytes -= SizeOf(entry);
             _pending.Clear();
@@ -67,7 +73,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
             _prepared = null;
         }
         AddEntries(append);
-        // An append without a HardState has none of its fields set.
+        // A zero term means that the message has no hard state.
         if (append.Term > Term.Zero)
         {
             if (append.Commit > _wanted.Commit)
@@ -78,8 +84,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
 
     public void Add(DeferredMessage message) => _deferred.Add(message);
 
-    /// <summary>The snapshot's chunks are written; the next write switches to it. An own one that a leader's has
-    /// overtaken is garbage.</summary>
+    /// <summary>
+    /// Records that a snapshot's chunks are written, so that the next write switches to it. A local snapshot is
+    /// discarded if a leader's snapshot has superseded it.
+    /// </summary>
     public void Prepare(PreparedSnapshot prepared)
     {
         if (_install is null || ReferenceEquals(_install, prepared.Snapshot))
@@ -87,15 +95,17 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     }
 
     /// <summary>
-    /// The first entry that a follower needs which gets a snapshot, or catches up after one: if the log no longer had it, that follower would
-    /// get one snapshot after the other for as long as writes are many.
+    /// The first index that a follower needs after its snapshot. If that entry were compacted, the follower would
+    /// receive one snapshot after another for as long as the write load is high.
     /// </summary>
     public long NeededFrom { get; set; } = long.MaxValue;
 
-    /// <summary>The write under way switches to a snapshot: then part of the log goes.</summary>
+    /// <summary>Whether the in-flight write switches to a snapshot, after which part of the log is removed.</summary>
     public bool IsSwitching => _inFlightSnapshot is not null;
 
-    /// <summary>Removes the durable prefix below a snapshot, a slice with each write.</summary>
+    /// <summary>
+    /// Sets how far the log is compacted below a snapshot. Each write then removes a part of that prefix.
+    /// </summary>
     private void SetCompactTarget(long snapshotIndex)
     {
         long target = BeforeTail(mirror, snapshotIndex, options.TailEntries, options.TailBytes);
@@ -104,11 +114,11 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         _compactTarget = Math.Max(_compactTarget, target);
     }
 
-    /// <summary>All is stored, the commit index included, and nothing is to be removed.</summary>
+    /// <summary>Whether everything is stored, including the commit index, and no compaction is pending.</summary>
     public bool IsIdle =>
         InFlight is null && !MustWrite && !CompactionDue && _deferred.Count == 0 && _wanted.Commit == _stored.Commit;
 
-    /// <summary>Everything asked for is durable and nothing is on its way: the messages that waited may leave now.</summary>
+    /// <summary>Releases the deferred messages if all data is durable and no write is in flight.</summary>
     public bool TryTakeDeferred(List<DeferredMessage> taken)
     {
         if (InFlight is not null || MustWrite || _deferred.Count == 0)
@@ -147,7 +157,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         return InFlight;
     }
 
-    /// <summary>The write has committed: the mirror follows, and what waited for it is released.</summary>
+    /// <summary>
+    /// Handles a committed write by updating the mirror and releasing the messages that waited for it.
+    /// </summary>
     /// <returns>The snapshot that this write switched to, if any.</returns>
     public PreparedSnapshot? Committed(List<DeferredMessage> released)
     {
@@ -182,7 +194,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     private static long FirstStored(LoadedPeer loaded) =>
         loaded.Entries.Count > 0 ? loaded.Entries[0].Index : loaded.Snapshot.Pointer.Index + 1;
 
-    /// <summary>The last entry that is not kept for slow followers: too many entries follow it up to the snapshot, or too many bytes.</summary>
+    /// <summary>
+    /// Returns the last index that is not retained for slow followers, given the limits on the count and size of the
+    /// entries before the snapshot.
+    /// </summary>
     private static long BeforeTail(MemoryStorage log, long snapshotIndex, long entriesMax, long bytesMax)
     {
         long before = snapshotIndex - entriesMax;
@@ -196,7 +211,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         return before;
     }
 
-    /// <summary>More than the write adds, or the log would grow for as long as writes are large.</summary>
+    /// <summary>
+    /// Returns the index through which the next write compacts. A write removes more than it adds, or the log would
+    /// keep growing under large writes.
+    /// </summary>
     private long NextCompaction()
     {
         if (!CompactionDue)
@@ -209,7 +227,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         return through;
     }
 
-    /// <summary>A stored commit index never exceeds the last stored index (rule 8).</summary>
+    /// <summary>Returns the commit index to write, which never exceeds the last stored index (rule 8).</summary>
     private long WantedCommit()
     {
         long lastAfter = _pending.Count > 0 ? _pending[^1].Index : _install?.Index ?? DurableLastIndex;
@@ -222,7 +240,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         if (entries.IsEmpty)
             return;
         long first = entries[0].Index;
-        // A conflicting tail that was not yet written is never written.
+        // Drop any conflicting tail that has not been written yet.
         int keep = _pending.Count;
         while (keep > 0 && _pending[keep - 1].Index >= first)
         {
@@ -269,12 +287,14 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
 
     private static long SizeAt(MemoryStorage log, long index) => SizeOf(log.Entries(index, index + 1, long.MaxValue)[0]);
 
-    /// <summary>About what it takes in memory and in storage.</summary>
+    /// <summary>Returns the approximate size of an entry in memory and in storage.</summary>
     internal static long SizeOf(in Entry entry) => entry.Data.Length + 32;
 }
 
-/// <summary>One of: a message for another peer, or for the own Raft, that waits for a write.</summary>
+/// <summary>
+/// A message that waits for a write. It is addressed either to another peer or to the local Raft node.
+/// </summary>
 internal readonly record struct DeferredMessage(Envelope? Remote, Message? Local);
 
-/// <summary>A snapshot whose chunks are in storage.</summary>
+/// <summary>A snapshot whose chunks are stored.</summary>
 internal sealed record PreparedSnapshot(Snapshot Snapshot, SnapshotPointer Pointer);

@@ -3,14 +3,18 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// One watch of a client's connection, where a silo is played: one ticket after the other, as the real interface asks.
-/// Invariant: each begins where the last page ended; once begun, only the client, the connection or the cluster's word ends it.
+/// Serves one watch of a client connection in a simulated silo, by submitting one ticket after another as a real silo
+/// does.
 /// </summary>
+/// <remarks>
+/// Each ticket starts where the last page ended. After the first page, only the client, a closed connection or an error
+/// from the cluster ends the watch.
+/// </remarks>
 internal abstract class ServedWatch(Watch watch, long nowUs)
 {
     private const long RetryUs = 50_000;
 
-    /// <summary>How long it waits for a leader before its first page.</summary>
+    /// <summary>How long the watch waits for a leader before its first page.</summary>
     private const long LeaderTimeoutUs = 5_000_000;
 
     private readonly WatchPosition _position = new(watch);
@@ -32,7 +36,7 @@ internal abstract class ServedWatch(Watch watch, long nowUs)
 
     protected abstract long NowUs { get; }
 
-    /// <summary>Its page comes back through <see cref="Answered"/>.</summary>
+    /// <summary>Submits a ticket, whose page must be reported through <see cref="Answered"/>.</summary>
     protected abstract WatchTicket Submit(Watch next);
 
     protected abstract void Forget(WatchTicket ticket);

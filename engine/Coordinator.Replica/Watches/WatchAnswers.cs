@@ -4,29 +4,29 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Answers watches page by page, from the own state. Invariant: nobody is told of what he may not read, and nobody misses what was
-/// changed behind his position (rules 22 and 28).
+/// Serves watches page by page from the local state. A watcher never receives data that it is not allowed to read, and
+/// never misses a change after its position (rules 22 and 28).
 /// </summary>
 internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Quiescence quiescence, LogTime time)
 {
     private readonly WatchHub _waiting = new(replica.Options);
     private readonly List<WatchTicket> _taken = [];
 
-    /// <summary>A policy was applied since the parked watches were last looked at.</summary>
+    /// <summary>Whether an access policy was applied since the parked watches were last checked.</summary>
     private bool _accessChanged;
 
     /// <summary>
-    /// Pages of what was changed by the entries of this turn, for all who watch it alike from the same revision on: of
-    /// 100,000 watchers of one key the first reads it.
+    /// Caches this turn's pages for identical watches at the same revision, so that 100,000 watchers of one key share
+    /// one read.
     /// </summary>
     private readonly Dictionary<(string, bool, long, bool), WatchPage> _sharedPages = [];
 
-    /// <summary>Parked, or in a read round.</summary>
+    /// <summary>The number of watches that are parked or in a read round.</summary>
     public int OpenCount => _waiting.OpenCount;
 
     /// <summary>
-    /// Asks for the next page of a watch. Answered at once if there is something to tell, otherwise when there is, or with
-    /// a progress mark after a while.
+    /// Requests the next page of a watch. The ticket completes as soon as there is a change to report, or with a
+    /// progress mark after a timeout.
     /// </summary>
     public void Submit(WatchTicket ticket)
     {
@@ -43,7 +43,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
             rounds.Add(ticket);
     }
 
-    /// <summary>Nobody waits for this ticket any more: it will not be answered.</summary>
+    /// <summary>Abandons a watch whose caller has stopped waiting. The ticket is never completed.</summary>
     public void Forget(WatchTicket ticket)
     {
         ticket.IsSettled = true;
@@ -52,19 +52,19 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
 
     public void ServeAfterRound(WatchTicket ticket)
     {
-        // It may have been forgotten meanwhile.
+        // The ticket may have been abandoned during the round.
         if (!ticket.IsSettled)
             Judge(ticket);
     }
 
-    /// <summary>Notes whom the entry concerns.</summary>
+    /// <summary>Marks the watches that an applied entry affects.</summary>
     public void EntryApplied(ApplyEffects applied, long revisionBefore)
     {
         _waiting.EntryApplied(replica.State, applied, revisionBefore);
         _accessChanged |= applied.AccessChanged;
     }
 
-    /// <summary>Tells those whose keys, elections or sessions were changed by what has been applied.</summary>
+    /// <summary>Completes the watches whose keys, elections or sessions were changed by the applied entries.</summary>
     public void ServeChanged()
     {
         if (_accessChanged)
@@ -77,10 +77,10 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
     }
 
     /// <summary>
-    /// A snapshot has taken the place of the state. What it has in its history is told from there, from the position of
-    /// each watcher on, and what it has not is compacted (rule 22).
+    /// Serves the parked watches after a snapshot replaced the state. Each watch continues from the snapshot's history,
+    /// or fails as compacted if that history does not reach back to its position (rule 22).
     /// </summary>
-    /// <param name="revisionBefore">All parked watches had been told everything up to it.</param>
+    /// <param name="revisionBefore">The revision up to which all parked watches had been served.</param>
     public void StateReplaced(long revisionBefore)
     {
         _waiting.CopyParked(_taken);
@@ -103,7 +103,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
 
     public void Refuse(WatchTicket ticket, ErrorCode code) => End(ticket, code, Refusals.TextOf(code));
 
-    /// <summary>The last of a turn.</summary>
+    /// <summary>Sends progress marks and sorts the completed watches. Called at the end of a turn.</summary>
     public void EndTurn()
     {
         TellProgress();
@@ -111,8 +111,8 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
     }
 
     /// <summary>
-    /// What the own state cannot decide: what "now" is (rule 22), and whatever lies ahead of this replica. A token, a
-    /// session id and a notice are log indexes, so they too say how far the caller has seen.
+    /// Returns whether a watch needs a read round, because it starts from "now" (rule 22) or refers to a position ahead
+    /// of this replica. Tokens, session IDs and notices are log indexes, so they also show how far the caller has seen.
     /// </summary>
     private bool NeedsRound(Watch watch)
     {
@@ -130,7 +130,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
         };
     }
 
-    /// <summary>The ticket is answered from the own state, or parked.</summary>
+    /// <summary>Completes a ticket from the local state, or parks it.</summary>
     private void Judge(WatchTicket ticket)
     {
         if (IsForbidden(ticket))
@@ -141,7 +141,10 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
             _waiting.Park(ticket, replica.NowUs);
     }
 
-    /// <summary>With the rights of what this replica has applied: nobody sees what was written after his were taken away (rule 28).</summary>
+    /// <summary>
+    /// Ends a watch that the applied policy forbids, so that a watcher never sees changes made after its permission was
+    /// revoked (rule 28).
+    /// </summary>
     private bool IsForbidden(WatchTicket ticket)
     {
         if (AccessChecks.Check(replica.State, ticket.Watch) is not ErrorCode.Ok and var forbidden)
@@ -195,7 +198,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
         _waiting.CopyOverdue(replica.NowUs, _taken);
         foreach (WatchTicket ticket in _taken)
         {
-            // Here nothing happens because nothing is heard: another replica may know more.
+            // Without a leader, this replica may be missing changes that another replica knows.
             if (replica.Raft.Leader.IsNone)
                 Refuse(ticket, ErrorCode.NotLeader);
             else
@@ -226,7 +229,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
             return;
         ticket.IsSettled = true;
         _waiting.Close(ticket);
-        // The watcher asks for the next page at once.
+        // The watcher will request the next page immediately.
         quiescence.StayAwake();
         replica.Effects.WatchesAnswered.Add((ticket, page));
     }

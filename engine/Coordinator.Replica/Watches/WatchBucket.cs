@@ -2,13 +2,18 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>The parked watches of one thing, and whether it has changed since they were last looked at.</summary>
+/// <summary>
+/// The parked watches of one target, and whether that target has changed since they were last served.
+/// </summary>
 internal sealed class WatchBucket
 {
     public LinkedList<WatchTicket> Tickets { get; } = new();
 
     public bool IsChanged { get; set; }
 
-    /// <summary>Of configuration: all changes since then, oldest first; null: there were none.</summary>
+    /// <summary>
+    /// For a configuration watch, the changes since the watches were last served, oldest first, or
+    /// <see langword="null"/> if there are none.
+    /// </summary>
     public List<ConfigChange>? Changes { get; set; }
 }

@@ -3,24 +3,24 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The watches that wait at one replica. Nothing is kept for a watcher but the position that its ticket names. Invariant,
-/// between turns: a parked watch has been told all that the applied state has for it.
+/// The watches that are waiting at one replica. Only the position in its ticket is stored for a watcher. Between turns,
+/// a parked watch has received everything that the applied state has for it.
 /// </summary>
 internal sealed class WatchHub(ReplicaOptions options)
 {
     private readonly WatchIndex _index = new();
 
-    /// <summary>In the order of their deadlines.</summary>
+    /// <summary>The parked watches in deadline order.</summary>
     private readonly LinkedList<WatchTicket> _parked = new();
     private long _submitted;
 
-    /// <summary>Of the audit log's next record, when watches were last told of it.</summary>
+    /// <summary>The audit log's next record number when its watches were last notified.</summary>
     private long _auditNumber;
 
-    /// <summary>Parked, or in a read round.</summary>
+    /// <summary>The number of watches that are parked or in a read round.</summary>
     public int OpenCount { get; private set; }
 
-    /// <summary>False: as many wait as may.</summary>
+    /// <summary>Opens a ticket. Returns <see langword="false"/> if the limit on watches has been reached.</summary>
     public bool TryOpen(WatchTicket ticket)
     {
         if (OpenCount >= options.WatchesMax)
@@ -33,7 +33,7 @@ internal sealed class WatchHub(ReplicaOptions options)
     public void Number(WatchTicket ticket)
     {
         if (ticket.Number != 0)
-            throw new InvalidOperationException("A watch ticket asks once.");
+            throw new InvalidOperationException("A watch ticket can be submitted only once.");
         ticket.Number = ++_submitted;
     }
 
@@ -46,7 +46,7 @@ internal sealed class WatchHub(ReplicaOptions options)
         _index.Add(ticket);
     }
 
-    /// <summary>It is answered, or nobody waits for it any more.</summary>
+    /// <summary>Removes a ticket that was completed or abandoned.</summary>
     public void Close(WatchTicket ticket)
     {
         if (ticket.InParked is { } node)
@@ -61,7 +61,7 @@ internal sealed class WatchHub(ReplicaOptions options)
         OpenCount--;
     }
 
-    /// <summary>Notes whom the entry concerns; they are looked at later, many entries at a time.</summary>
+    /// <summary>Marks the watches that an entry affects. They are served later, after a batch of entries.</summary>
     public void EntryApplied(CoordinationState state, ApplyEffects effects, long revisionBefore)
     {
         if (_parked.Count == 0)
@@ -91,7 +91,7 @@ internal sealed class WatchHub(ReplicaOptions options)
         }
     }
 
-    /// <summary>Watches of what has changed, each still parked.</summary>
+    /// <summary>Collects the watches whose targets have changed. They remain parked.</summary>
     public void TakeChanged(List<WatchTicket> tickets) => _index.TakeChanged(tickets);
 
     public void CopyParked(List<WatchTicket> tickets) => tickets.AddRange(_parked);

@@ -4,8 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Parked watches by what they watch, so that a change costs a few look-ups, however many wait: one for its key and one
-/// for each length of prefix that somebody watches. Nothing here is ever walked in the order of hashes.
+/// Indexes parked watches by their target. A change takes one lookup for its key and one for each watched prefix
+/// length, regardless of the number of watches. The dictionaries are never enumerated, so hash order has no effect.
 /// </summary>
 internal sealed class WatchIndex
 {
@@ -14,12 +14,12 @@ internal sealed class WatchIndex
     private readonly Dictionary<string, WatchBucket> _elections = new(StringComparer.Ordinal);
     private readonly Dictionary<long, WatchBucket> _sessions = [];
 
-    /// <summary>By the sessions that follow them.</summary>
+    /// <summary>The job watches, by the ID of the following session.</summary>
     private readonly Dictionary<long, WatchBucket> _jobs = [];
     private readonly WatchBucket _audit = new();
     private readonly Dictionary<string, WatchBucket>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
 
-    /// <summary>How many prefixes of each length are watched.</summary>
+    /// <summary>The number of watched prefixes of each length.</summary>
     private readonly SortedList<int, int> _prefixLengths = [];
     private readonly List<WatchBucket> _changed = [];
 
@@ -100,7 +100,7 @@ internal sealed class WatchIndex
         JobsChanged(sessionId);
     }
 
-    /// <summary>One that the session follows, or its following.</summary>
+    /// <summary>Records that a job that the session follows has changed, or that its set of jobs has changed.</summary>
     public void JobsChanged(long sessionId)
     {
         if (_jobs.TryGetValue(sessionId, out WatchBucket? bucket))
@@ -123,15 +123,17 @@ internal sealed class WatchIndex
         _changed.Add(bucket);
     }
 
-    /// <summary>The watches of all that has changed since the last call; none of what was changed stays so.</summary>
+    /// <summary>
+    /// Collects the watches of all targets that changed since the last call, and clears the change marks.
+    /// </summary>
     public void TakeChanged(List<WatchTicket> tickets)
     {
         foreach (WatchBucket bucket in _changed)
         {
             foreach (WatchTicket ticket in bucket.Tickets)
             {
-                // What lies between concerned this watch not, or it would have been told: it need not be read again,
-                // and may be compacted.
+                // The skipped revisions did not match this watch, or it would have been served. They need not be read
+                // again and may already be compacted.
                 ticket.NextRevision = Math.Max(ticket.NextRevision, bucket.Changes?[0].Revision ?? 0);
                 ticket.Changes = bucket.Changes;
                 tickets.Add(ticket);

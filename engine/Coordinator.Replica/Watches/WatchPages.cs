@@ -3,10 +3,14 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>Makes the next page of a watch from one state, without its position. Null: there is nothing to tell.</summary>
+/// <summary>
+/// Builds the next page of a watch from a state, without the log position. A result of <see langword="null"/> means
+/// that there is nothing to report.
+/// </summary>
 internal static class WatchPages
 {
-    /// <param name="nowUs">Log time.</param>
+    /// <summary>Builds the next page.</summary>
+    /// <param name="nowUs">The current log time.</param>
     public static WatchPage? Next(CoordinationState state, WatchTicket ticket, int bytesMax, long nowUs)
     {
         Watch watch = ticket.Watch;
@@ -17,11 +21,14 @@ internal static class WatchPages
             Watch.WatchOneofCase.Session => Notices(state, watch.Session),
             Watch.WatchOneofCase.Audit => Records(state, watch.Audit.FromNumber, bytesMax),
             Watch.WatchOneofCase.Jobs => JobQueries.Changes(state, watch.Jobs, Math.Max(nowUs, state.LogTimeUs), bytesMax),
-            _ => throw new InvalidOperationException($"{watch.WatchCase} passed the rules but is no watch."),
+            _ => throw new InvalidOperationException($"The unknown watch {watch.WatchCase} passed validation."),
         };
     }
 
-    /// <summary>All up to the present revision, index, or last audit record has been told.</summary>
+    /// <summary>
+    /// Builds a progress mark, which states that everything up to the current revision, index or audit record has been
+    /// reported.
+    /// </summary>
     public static WatchPage Progress(CoordinationState state, WatchTicket ticket) => new()
     {
         NextRevision = ticket.Watch.Config is null ? 0 : state.Revision + 1,
@@ -47,7 +54,7 @@ internal static class WatchPages
                 CompactedRevision = read.Error == ErrorCode.Compacted ? state.Config.History.CompactedRevision : 0,
             };
         }
-        // A page that ended early without an event has looked at as many changes as one may: its watcher asks again.
+        // Return an empty page only if the read stopped at its scan limit. The watcher then continues from there.
         if (read.Revisions.Count == 0 && read.NextRevision > state.Revision)
             return null;
         var page = new WatchPage { NextRevision = read.NextRevision };
@@ -67,7 +74,8 @@ internal static class WatchPages
         Previous = change.Previous is { } previous ? ConfigQueries.Describe(change.Key, previous, keysOnly: false) : null,
     };
 
-    /// <param name="from">0: the oldest that is kept.</param>
+    /// <summary>Builds a page of audit records.</summary>
+    /// <param name="from">The first record number, or 0 for the oldest retained record.</param>
     private static WatchPage? Records(CoordinationState state, long from, int bytesMax)
     {
         AuditLog log = state.Audit;
@@ -76,7 +84,7 @@ internal static class WatchPages
             return new WatchPage
             {
                 Error = ErrorCode.RevisionInFuture,
-                Message = $"The audit log has come to number {log.NextNumber - 1}; there is nothing to go on from after {from - 1} yet.",
+                Message = $"Cannot continue after audit record {from - 1}, because the audit log ends at record {log.NextNumber - 1}.",
             };
         }
         if (from != 0 && from < log.FirstNumber)
@@ -84,8 +92,7 @@ internal static class WatchPages
             return new WatchPage
             {
                 Error = ErrorCode.Compacted,
-                Message = $"The audit records {from} to {log.FirstNumber - 1} are no longer kept: go on after {log.FirstNumber - 1}, "
-                    + "and let the policy keep more (auditKept).",
+                Message = $"The audit records {from} to {log.FirstNumber - 1} are no longer retained. Continue after record {log.FirstNumber - 1}, and increase auditKept in the access policy.",
             };
         }
         if (from == log.NextNumber)

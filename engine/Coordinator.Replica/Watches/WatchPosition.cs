@@ -3,17 +3,19 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Where a watcher stands, in the words of the request that asks for its next page. Invariant: all that the request no
-/// longer asks for is on the pages that the position was advanced by.
+/// A watcher's position, stored as the request for its next page. Everything before that position was on the pages
+/// passed to <see cref="Advance"/>.
 /// </summary>
 public sealed class WatchPosition(Watch watch)
 {
     private Watch _next = watch.Clone();
 
-    /// <summary>A first page was had.</summary>
+    /// <summary>Whether the first page has been received.</summary>
     public bool HasBegun { get; private set; }
 
-    /// <summary>Never changed afterwards: a replica may still look at it.</summary>
+    /// <summary>
+    /// Returns the request for the next page. The instance is never modified, because a replica may still be using it.
+    /// </summary>
     public Watch Next() => _next;
 
     public void Advance(WatchPage page)

@@ -4,30 +4,35 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Asks for the one next page of a watch, from where its watcher stands. Completed once, through
-/// <see cref="ReplicaEffects.WatchesAnswered"/>, unless it is forgotten before.
+/// A request for the next page of a watch. It is completed once through <see cref="ReplicaEffects.WatchesAnswered"/>,
+/// unless it is abandoned first.
 /// </summary>
 public class WatchTicket(Watch watch) : ReadTicket
 {
-    /// <summary>Nothing may change it while the ticket is open.</summary>
+    /// <summary>The watch request, which must not be modified while the ticket is open.</summary>
     public Watch Watch { get; } = watch;
 
-    /// <summary>In the order of submission; 0: not submitted yet.</summary>
+    /// <summary>The submission sequence number, or 0 if the ticket has not been submitted.</summary>
     internal long Number { get; set; }
 
-    /// <summary>It waits for a read round, or is parked.</summary>
+    /// <summary>Whether the ticket is waiting for a read round or is parked.</summary>
     internal bool IsOpen { get; set; }
 
-    /// <summary>It has been answered, or forgotten.</summary>
+    /// <summary>Whether the ticket was completed or abandoned.</summary>
     internal bool IsSettled { get; set; }
 
-    /// <summary>Of configuration: all events below it have been told, or were not asked for.</summary>
+    /// <summary>
+    /// For a configuration watch, the revision below which all events were reported or were not requested.
+    /// </summary>
     internal long NextRevision { get; set; } = watch.Config?.FromRevision ?? 0;
 
-    /// <summary>Of configuration: what it has waited for; null: the history tells.</summary>
+    /// <summary>
+    /// For a configuration watch, the changes that were collected while it waited, or <see langword="null"/> to read
+    /// them from the history.
+    /// </summary>
     internal IReadOnlyList<ConfigChange>? Changes { get; set; }
 
-    /// <summary>Null: it is not parked.</summary>
+    /// <summary>The bucket of a parked ticket, or <see langword="null"/> if the ticket is not parked.</summary>
     internal WatchBucket? Bucket { get; set; }
 
     internal LinkedListNode<WatchTicket>? InBucket { get; set; }

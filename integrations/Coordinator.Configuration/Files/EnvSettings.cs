@@ -5,18 +5,20 @@ using System.Text.Json.Nodes;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// The settings of a .env file, where each item of a list has a variable. For an application that makes no difference; but a list that
-/// has become shorter has to be known for one, or its former end would stay.
+/// The settings of a .env file, in which each list item is a separate variable. Lists must be recognized as such,
+/// because otherwise a list that became shorter would keep its former last items.
 /// </summary>
 internal sealed class EnvSettings(IList<Setting> settings) : ReadOnlyCollection<Setting>(settings)
 {
-    /// <summary>With each list as one setting, where its first item was.</summary>
+    /// <summary>
+    /// Returns the settings with each list joined into one setting at the position of its first item.
+    /// </summary>
     public IReadOnlyList<Setting> WithLists()
     {
         ILookup<string, Setting> items = this.Where(setting => ListOf(setting) is not null)
             .ToLookup(setting => ListOf(setting)!, StringComparer.OrdinalIgnoreCase);
         HashSet<string> lists = new(items.Where(IsWhole).Select(list => list.Key), StringComparer.OrdinalIgnoreCase);
-        // "Sizes=many" beside "Sizes__0=S": as one setting they would be two values of one name.
+        // Do not join "Sizes__0=S" if "Sizes=many" also exists, because the name would then have two values.
         lists.ExceptWith(this.Select(setting => SettingPath.Of(setting.Path)));
         HashSet<string> made = new(StringComparer.OrdinalIgnoreCase);
         List<Setting> all = [];
@@ -30,7 +32,10 @@ internal sealed class EnvSettings(IList<Setting> settings) : ReadOnlyCollection<
         return all;
     }
 
-    /// <summary>"Sizes" of "Sizes:0" and of "Sizes:0:Name"; null: it is no item.</summary>
+    /// <summary>
+    /// Returns the list that a setting belongs to ("Sizes" for "Sizes:0" and "Sizes:0:Name"), or null if it is not a
+    /// list item.
+    /// </summary>
     private static string? ListOf(Setting setting)
     {
         string[] parts = SettingPath.Split(SettingPath.Of(setting.Path));
@@ -45,7 +50,7 @@ internal sealed class EnvSettings(IList<Setting> settings) : ReadOnlyCollection<
 
     private static int ItemOf(string list, Setting setting) => NumberOf(SettingPath.Split(SettingPath.Of(setting.Path)[(list.Length + 1)..])[0])!.Value;
 
-    /// <summary>Whether there are items 0, 1, 2 and so on.</summary>
+    /// <summary>Returns whether the item indexes are consecutive from 0.</summary>
     private static bool IsWhole(IGrouping<string, Setting> list) =>
         list.Select(setting => ItemOf(list.Key, setting)).Distinct().Order().Select((item, i) => item == i).All(isNext => isNext);
 

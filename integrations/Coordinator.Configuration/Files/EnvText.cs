@@ -4,34 +4,44 @@ using Coordinator.Configuration.Provider;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// .env files: NAME=VALUE, with "export " before it or not, or as scripts of Windows set variables; text in single quotes is taken as it stands, in double quotes with
-/// \n, \r, \t, \\, \", \$ and \`; both may span lines. Nothing is replaced by other variables.
+/// Parses and formats .env files. Each line is NAME=VALUE, optionally with "export" or in the syntax of Windows
+/// scripts.
 /// </summary>
+/// <remarks>
+/// Single-quoted text is literal. Double-quoted text supports \n, \r and \t, and escapes for the backslash, double
+/// quote, dollar sign and backtick. Both can span lines. Variables are not expanded.
+/// </remarks>
 internal static class EnvText
 {
     private const string Separator = "__";
 
     private static readonly string[] Assigners = ["export ", "declare -x ", Cmd, PowerShell];
 
-    /// <summary>Besides letters and digits. No shell gives them a meaning there, and .NET and Docker take them.</summary>
+    /// <summary>
+    /// The characters, other than letters and digits, that are allowed in names. No shell interprets them there, and
+    /// .NET and Docker accept them.
+    /// </summary>
     private const string InNames = ":_-./,@%+";
 
-    /// <summary>How lines of Windows begin, where a backslash is one. In PowerShell the backtick escapes, in cmd nothing does.</summary>
+    /// <summary>
+    /// The prefixes of Windows assignments, in which a backslash is literal. PowerShell escapes with a backtick, and
+    /// cmd has no escapes.
+    /// </summary>
     private const string PowerShell = "$env:", Cmd = "set ";
 
-    /// <summary>As word processors and chats make them of straight ones.</summary>
+    /// <summary>Typographic quotes, which word processors and chat tools substitute for straight quotes.</summary>
     private const string CurlyQuotes = "\u201C\u201D\u201E\u201F\u2018\u2019\u201A\u201B";
 
     private const string Escapes = "nrt\\\"$`";
     private const string Escaped = "\n\r\t\\\"$`";
 
-    /// <summary>How other formats go on where a name would be, and what they are.</summary>
+    /// <summary>The first characters that identify other file formats, with each format's description.</summary>
     private static readonly (char Start, string Format)[] Others =
     [
-        ('[', "a section of an INI or TOML file"), ('<', "XML"), ('-', "a list of YAML"), ('{', "JSON"), ('"', "a part of JSON"),
+        ('[', "a section of an INI or TOML file"), ('<', "XML"), ('-', "a YAML list"), ('{', "JSON"), ('"', "a JSON fragment"),
     ];
 
-    /// <summary>Of two lines for one setting the later one counts, as in a shell.</summary>
+    /// <summary>Parses the text. If a setting appears twice, the later line wins, as in a shell.</summary>
     public static IReadOnlyList<Setting> Parse(string text)
     {
         OrderedDictionary<string, Setting> settings = new(StringComparer.OrdinalIgnoreCase);
@@ -46,7 +56,7 @@ internal static class EnvText
                 at = end + 1;
                 continue;
             }
-            // set "NAME=VALUE", as cmd has it.
+            // The cmd syntax set "NAME=VALUE".
             if (line.StartsWith("set \"", StringComparison.OrdinalIgnoreCase) && line[^1] == '"' && line.Contains('='))
             {
                 string[] pair = line[5..^1].ToString().Split('=', 2);
@@ -58,7 +68,7 @@ internal static class EnvText
             string name = equals < 0 ? "" : NameIn(text[at..equals]);
             if (name.Length == 0 || OtherFormat(name) is not null)
             {
-                string what = OtherFormat(line.ToString()) is { } other ? $"This is {other}. Save it as JSON, such as appsettings.json, or as .env" : "There is no NAME=VALUE";
+                string what = OtherFormat(line.ToString()) is { } other ? $"The text looks like {other}. Save it as JSON, like appsettings.json, or in .env format" : "Expected NAME=VALUE";
                 throw new FormatException($"{what} ({PlaceOf(text, at)}).");
             }
             Add(name, ReadValue(text, equals + 1, AssignerOf(line), out at));
@@ -77,7 +87,7 @@ internal static class EnvText
         StringBuilder text = new();
         foreach (Setting setting in settings)
         {
-            // Each item of a list is a variable.
+            // Each list item becomes a separate variable.
             IEnumerable<KeyValuePair<string, string?>> lines = setting.IsJson
                 ? JsonFlattener.Flatten(setting.Path, setting.Value, out _)
                 : [new(setting.Path, setting.Value)];
@@ -90,10 +100,10 @@ internal static class EnvText
     private static string ToName(string path)
     {
         if (path.Contains(Separator, StringComparison.Ordinal))
-            throw new FormatException($"\"{path}\" can't be an environment variable: there \"{Separator}\" separates the parts of a setting.");
+            throw new FormatException($"\"{path}\" cannot be written as an environment variable because it contains \"{Separator}\", which separates the segments of a setting's name.");
         return path.All(c => char.IsLetterOrDigit(c) || InNames.Contains(c, StringComparison.Ordinal))
             ? path.Replace(":", Separator, StringComparison.Ordinal)
-            : throw new FormatException($"\"{path}\" can't be an environment variable: a shell that reads the file could run a part of the name. Write JSON instead.");
+            : throw new FormatException($"\"{path}\" cannot be written as an environment variable because a shell that reads the file could execute part of the name. Use JSON instead.");
     }
 
     private static string NameIn(string text)
@@ -102,7 +112,7 @@ internal static class EnvText
         return name[(AssignerOf(name)?.Length ?? 0)..].Trim();
     }
 
-    /// <summary>What the line of a script begins with; null: it is none.</summary>
+    /// <summary>Returns the line's assignment prefix, such as "export", or null if it has none.</summary>
     private static string? AssignerOf(ReadOnlySpan<char> line)
     {
         foreach (string assigner in Assigners)
@@ -113,12 +123,15 @@ internal static class EnvText
         return null;
     }
 
-    /// <summary>Null: it may be a name.</summary>
+    /// <summary>
+    /// Returns the description of another file format that the line belongs to, or null if it could be a variable name.
+    /// </summary>
     private static string? OtherFormat(string line) =>
         Others.FirstOrDefault(other => line.StartsWith(other.Start)).Format
         ?? (line.Contains(": ", StringComparison.Ordinal) || line.EndsWith(':') ? "YAML" : null);
 
-    /// <param name="next">Where the next line begins.</param>
+    /// <summary>Reads a value.</summary>
+    /// <param name="next">The position of the next line.</param>
     private static string ReadValue(string text, int at, string? assigner, out int next)
     {
         while (at < text.Length && text[at] is ' ' or '\t')
@@ -126,11 +139,11 @@ internal static class EnvText
         if (at < text.Length && text[at] is '"' or '\'')
             return ReadQuoted(text, at, assigner switch { PowerShell => '`', Cmd => null, _ => '\\' }, out next);
         if (at < text.Length && CurlyQuotes.Contains(text[at], StringComparison.Ordinal))
-            throw new FormatException($"The value in {PlaceOf(text, at)} begins with {text[at]}. Put it in straight quotes, without {text[at]} unless that is a part of it.");
+            throw new FormatException($"The value at {PlaceOf(text, at)} begins with the typographic quote {text[at]}. Use straight quotes, and keep {text[at]} only if it is part of the value.");
         int end = EndOfLine(text, at);
         next = end + 1;
         string line = text[at..end];
-        // "a#b" is a value; "a #b" has a comment.
+        // "a#b" is a value, but "a #b" ends with a comment.
         int comment = line.StartsWith('#') ? 0 : line.IndexOfAny([' ', '\t']) is var blank and >= 0 ? CommentIn(line, blank) : -1;
         string value = (comment < 0 ? line : line[..comment]).Trim();
         if (assigner == PowerShell)
@@ -139,7 +152,7 @@ internal static class EnvText
         return another > 0 && value[..another].TrimEnd()[^1] is '&' or ';' && value.IndexOf('=', another) > 0 ? throw AnotherIn(text, at + another) : value;
     }
 
-    private static FormatException AnotherIn(string text, int at) => new($"Give each NAME=VALUE a line of its own: there is another one in {PlaceOf(text, at)}.");
+    private static FormatException AnotherIn(string text, int at) => new($"Found a second assignment at {PlaceOf(text, at)}. Put each NAME=VALUE on its own line.");
 
     private static int CommentIn(string line, int from)
     {
@@ -151,7 +164,8 @@ internal static class EnvText
         return -1;
     }
 
-    /// <param name="escape">What stands before a special character in double quotes; null: nothing does.</param>
+    /// <summary>Reads a quoted value.</summary>
+    /// <param name="escape">The escape character inside double quotes, or null if there is none.</param>
     private static string ReadQuoted(string text, int at, char? escape, out int next)
     {
         char quote = text[at];
@@ -166,12 +180,12 @@ internal static class EnvText
             i += escaped < 0 ? 1 : 2;
         }
         if (i >= text.Length)
-            throw new FormatException($"The value in {PlaceOf(text, at)} has no {quote} at its end.");
+            throw new FormatException($"The value at {PlaceOf(text, at)} has no closing {quote}.");
         int end = EndOfLine(text, i);
         string rest = text[(i + 1)..end].Trim();
         if (rest.Length > 0 && rest[0] is not ('#' or ';'))
-            throw new FormatException($"There is more after the value's {quote} in {PlaceOf(text, i)}.");
-        // What follows a semicolon may be a comment.
+            throw new FormatException($"Unexpected text follows the closing {quote} at {PlaceOf(text, i)}.");
+        // Text after a semicolon is a comment unless it looks like another assignment.
         if (rest.StartsWith(';') && rest[1..].Trim() is var more && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
             throw AnotherIn(text, text.IndexOf(more, i, StringComparison.Ordinal));
         next = end + 1;

@@ -9,12 +9,13 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// What has to change so that the keys below a prefix mean the settings of a file. Invariant: what the file doesn't name stays,
-/// unless the others are to be deleted; a list is named with all its items.
+/// The changes that make the keys under a prefix match the settings of a file. Settings that the file does not mention
+/// are kept unless deletion is requested. A list in the file replaces the whole stored list.
 /// </summary>
 internal sealed class ImportPlan
 {
-    // With room for the names: a transaction has 1.5 MiB at most, and a value 1 MiB.
+    // A transaction is limited to 1.5 MiB. Limiting its values to 1 MiB, the maximum value size, leaves room for the
+    // keys.
     private const int BatchBytesMax = Limits.ValueBytesMax;
 
     private readonly string _prefix;
@@ -24,11 +25,12 @@ internal sealed class ImportPlan
     private readonly Dictionary<string, ConfigEntry> _present;
     private readonly List<ConfigEntry> _unchanged = [];
 
-    // All keys of a setting; the one that counts is the last.
+    // All keys that map to each setting. The last key takes effect.
     private readonly Dictionary<string, List<ConfigEntry>> _keys = new(StringComparer.OrdinalIgnoreCase);
     private readonly HashSet<string> _imported = new(StringComparer.OrdinalIgnoreCase);
 
-    // Whose parts go, as the file has them whole, and whose parts stay, as they say the same already.
+    // Paths whose child keys are deleted because the file replaces the whole value, and paths whose child keys are kept
+    // because they already match.
     private readonly List<string> _replaced = [];
     private readonly List<string> _kept = [];
     private readonly Lazy<MergedSettings> _inEffect;
@@ -56,11 +58,14 @@ internal sealed class ImportPlan
 
     public bool IsEmpty => _written.Count == 0 && _deleted.Count == 0;
 
-    /// <summary>What the file has as it is already: the result is whole only if it still is.</summary>
+    /// <summary>
+    /// Conditions on the keys that already match the file. The import is complete only if those keys are unchanged.
+    /// </summary>
     public IReadOnlyList<Check> Checks =>
         [.. _unchanged.DistinctBy(entry => entry.Key).Select(entry => Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision))];
 
-    /// <exception cref="ArgumentException">A setting can't be stored; the message names it.</exception>
+    /// <summary>Computes the plan.</summary>
+    /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
     public static ImportPlan Make(
         string prefix, IReadOnlyList<Setting> settings, IReadOnlyList<ConfigEntry> present, bool deletesOthers)
     {
@@ -68,7 +73,7 @@ internal sealed class ImportPlan
         foreach (Setting setting in settings)
         {
             if (!plan._imported.Add(SettingPath.Of(setting.Path)))
-                throw new ArgumentException($"\"{setting.Path}\" is there twice.", nameof(settings));
+                throw new ArgumentException($"The setting \"{setting.Path}\" appears more than once.", nameof(settings));
         }
         foreach (Setting setting in settings)
             plan.Import(setting);
@@ -85,11 +90,11 @@ internal sealed class ImportPlan
         Transactions = Batches().Count,
     };
 
-    /// <summary>The steps of each transaction.</summary>
-    /// <exception cref="ArgumentException">A setting can't be stored; the message names it.</exception>
+    /// <summary>Splits the changes into the steps of each transaction.</summary>
+    /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
     public IReadOnlyList<Step[]> Batches()
     {
-        // Of several, each is tried before, which takes a condition.
+        // With several transactions, each is first tested in a dry run, which needs one operation for its condition.
         int stepsMax = _deleted.Count + _written.Count > Limits.TransactionOperationsMax ? Limits.TransactionOperationsMax - 1 : Limits.TransactionOperationsMax;
         List<Step[]> batches = [];
         List<Step> batch = [];
@@ -120,7 +125,7 @@ internal sealed class ImportPlan
         }
         catch (ArgumentException e)
         {
-            throw new ArgumentException($"The setting \"{setting.Path}\" can't be stored. {e.Message}", nameof(setting), e);
+            throw new ArgumentException($"The setting \"{setting.Path}\" cannot be stored. {e.Message}", nameof(setting), e);
         }
     }
 
@@ -141,7 +146,7 @@ internal sealed class ImportPlan
         else if (value is JsonObject members && !_deletesOthers)
         {
             JsonObject? stored = present is null ? null : SettingsTransferExtensions.ToObject(present);
-            // An empty one says nothing of what is in it.
+            // An empty object does not remove existing members.
             if (members.Count == 0 && (stored is not null || (present is null && _keys.Keys.Any(key => SettingPath.IsBelow(key, path)))))
             {
                 Keep(path);
@@ -184,13 +189,15 @@ internal sealed class ImportPlan
         {
             if (_imported.Contains(path) || _kept.Exists(kept => SettingPath.IsBelow(path, kept)))
                 continue;
-            // A longer key would go on changing what the file has whole.
+            // A child key would otherwise keep overriding a value that the file replaces as a whole.
             if (_deletesOthers || _replaced.Exists(parent => IsAtOrBelow(path, parent)))
                 _deleted.UnionWith(same.Select(entry => entry.Key));
         }
     }
 
-    /// <summary>A flag that is plainly true is on for everybody, whatever the conditions say that the file has for it.</summary>
+    /// <summary>
+    /// Deletes a feature flag's plain switch, which would override the conditions that the file defines for the flag.
+    /// </summary>
     private void DeleteSwitch(string flag)
     {
         if (_keys.TryGetValue(flag, out List<ConfigEntry>? same))
@@ -210,7 +217,8 @@ internal sealed class ImportPlan
         }
     }
 
-    /// <returns>Whether there was one.</returns>
+    /// <summary>Removes a flag's switch from a JSON document.</summary>
+    /// <returns>Whether the document contained one.</returns>
     private static bool DeleteSwitch(JsonObject document, ReadOnlySpan<string> path)
     {
         string first = path[0];
@@ -221,7 +229,9 @@ internal sealed class ImportPlan
             : FeatureFlag.IsSwitch(document[name]?.ToString()) && document.Remove(name);
     }
 
-    /// <summary>Whether an application has just this list there, in whatever keys.</summary>
+    /// <summary>
+    /// Returns whether an application already sees exactly this list at the path, regardless of which keys store it.
+    /// </summary>
     private bool IsInEffect(string path, string list)
     {
         IDictionary<string, string?> wanted = JsonFlattener.Flatten(path, list, out _);
@@ -233,7 +243,10 @@ internal sealed class ImportPlan
     private static bool IsAtOrBelow(string path, string parent) =>
         SettingPath.IsBelow(path, parent) || path.Equals(parent, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>What the file names is as it has it, and the rest as it was stored. A list is one value.</summary>
+    /// <summary>
+    /// Merges the file's object into the stored object. Members that the file does not mention are kept, and a list is
+    /// replaced as a whole.
+    /// </summary>
     private static JsonObject Merge(JsonObject stored, JsonObject file)
     {
         foreach ((string name, JsonNode? value) in file)

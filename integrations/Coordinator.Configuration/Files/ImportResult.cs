@@ -2,18 +2,23 @@ using Coordinator.Client;
 
 namespace Coordinator.Configuration;
 
-/// <summary>What an import has changed, by keys in ordinal order.</summary>
-/// <param name="Unchanged">How many settings were as the file has them already.</param>
+/// <summary>The result of an import of settings.</summary>
+/// <param name="Written">The keys that were written, in ordinal order.</param>
+/// <param name="Deleted">The keys that were deleted, in ordinal order.</param>
+/// <param name="Unchanged">The number of settings that already had the imported value.</param>
 public sealed record ImportResult(IReadOnlyList<string> Written, IReadOnlyList<string> Deleted, int Unchanged)
 {
-    /// <summary>Each change with what was there before, by keys in ordinal order.</summary>
+    /// <summary>Gets each change with the key's previous entry, ordered by key in ordinal order.</summary>
     public IReadOnlyList<SettingChange> Changes { get; init; } = [];
 
-    /// <summary>How many transactions the changes take. With one all of them are made, or none.</summary>
+    /// <summary>
+    /// Gets the number of transactions that the changes require. With a single transaction, the import is atomic.
+    /// </summary>
     public int Transactions { get; init; }
 }
 
-/// <summary>What an import does to a key.</summary>
-/// <param name="Before">Null: there was no such key.</param>
-/// <param name="After">Null: it is deleted.</param>
+/// <summary>The change that an import makes to one key.</summary>
+/// <param name="Key">The configuration key.</param>
+/// <param name="Before">The previous entry, or <see langword="null"/> if the key did not exist.</param>
+/// <param name="After">The new setting, or <see langword="null"/> if the key is deleted.</param>
 public sealed record SettingChange(string Key, ConfigEntry? Before, Setting? After);

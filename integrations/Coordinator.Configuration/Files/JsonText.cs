@@ -7,8 +7,8 @@ using Coordinator.Configuration.Provider;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// appsettings.json and its settings. An object is spread over its members; a list stays one setting, so that a shorter one
-/// leaves nothing of it behind.
+/// Converts between appsettings.json and settings. An object is split into one setting per member. A list stays one
+/// setting, so that a shorter list leaves no old items behind.
 /// </summary>
 internal static class JsonText
 {
@@ -19,7 +19,7 @@ internal static class JsonText
         AllowDuplicateProperties = false,
     };
 
-    // For people: the text is put into no page.
+    // HTML escaping is off for readability. The text is never embedded in a page.
     private static readonly JsonSerializerOptions Plain = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
     private static readonly JsonSerializerOptions Indented = new(Plain) { WriteIndented = true };
 
@@ -29,13 +29,13 @@ internal static class JsonText
         if (ToolExport.Read(document.RootElement) is { } exported)
             return Unique(exported);
         if (document.RootElement.ValueKind != JsonValueKind.Object)
-            throw new FormatException("Settings are a JSON object: { … }, or a list of items with \"name\" and \"value\".");
+            throw new FormatException("Expected a JSON object, or a list of items with \"name\" and \"value\".");
         List<Setting> settings = [];
         try
         {
             Spread("", document.RootElement, settings);
         }
-        // Of a text that is cut in the middle of a character, as "\ud83d" is.
+        // Thrown for a string with an incomplete surrogate pair, such as "\ud83d".
         catch (InvalidOperationException e)
         {
             throw new FormatException(e.Message, e);
@@ -43,7 +43,9 @@ internal static class JsonText
         return Unique(settings);
     }
 
-    /// <summary>An object as the settings that it would be in a file; all else as it is.</summary>
+    /// <summary>
+    /// Splits an object into the settings that it would produce in a file. Other values are returned unchanged.
+    /// </summary>
     public static IReadOnlyList<Setting> Spread(Setting setting)
     {
         if (!setting.IsJson || setting.Value.AsSpan().TrimStart() is not ['{', ..])
@@ -54,20 +56,22 @@ internal static class JsonText
         return settings;
     }
 
-    /// <summary>Text as a string of JSON.</summary>
+    /// <summary>Encodes text as a JSON string.</summary>
     public static string Quote(string text) => JsonSerializer.Serialize(text, Plain);
 
     public static string ToText(JsonNode? value) => value?.ToJsonString(Plain) ?? "null";
 
-    /// <summary>Refuses two settings whose names differ in letter case alone: to an application they are one.</summary>
+    /// <summary>
+    /// Rejects two settings whose names differ only in case, because an application treats them as one setting.
+    /// </summary>
     public static IReadOnlyList<Setting> Unique(IReadOnlyList<Setting> settings)
     {
-        // Within a list, or an object that stays whole, .NET's own reader finds them.
+        // .NET's own reader detects duplicates inside a list or an unsplit object.
         foreach (Setting setting in settings.Where(setting => setting.IsJson && StoredSetting.MayBeJson(setting.Value)))
             JsonFlattener.Flatten(setting.Path, setting.Value, out _);
         HashSet<string> paths = new(StringComparer.OrdinalIgnoreCase);
         return settings.FirstOrDefault(setting => !paths.Add(setting.Path)) is { } second
-            ? throw new FormatException($"\"{second.Path}\" stands there twice.")
+            ? throw new FormatException($"The setting \"{second.Path}\" appears more than once.")
             : settings;
     }
 
@@ -79,7 +83,8 @@ internal static class JsonText
         return tree.ToJson().ToJsonString(Indented) + "\n";
     }
 
-    /// <exception cref="FormatException">It is said to be JSON, and is none.</exception>
+    /// <summary>Converts a setting's value to a JSON node.</summary>
+    /// <exception cref="FormatException">The value is declared as JSON but is invalid.</exception>
     public static JsonNode? ToNode(Setting setting)
     {
         try
@@ -88,11 +93,11 @@ internal static class JsonText
         }
         catch (JsonException e)
         {
-            throw new FormatException($"The value of \"{setting.Path}\" is no JSON: {e.Message}", e);
+            throw new FormatException($"The value of \"{setting.Path}\" is not valid JSON: {e.Message}", e);
         }
     }
 
-    /// <summary>What is wrong, and in which line and column, counted from 1 as editors do.</summary>
+    /// <summary>Describes a parse error with its one-based line and column, as editors count them.</summary>
     public static string Describe(JsonException exception, string text)
     {
         if (exception is not { LineNumber: { } line, BytePositionInLine: { } bytes })
@@ -115,7 +120,7 @@ internal static class JsonText
             settings.Add(new Setting(path, JsonSerializer.Serialize(value, Plain), IsJson: true));
             return;
         }
-        // Those whose names would mean something else in a key stay together, as one setting.
+        // Members whose names would be misinterpreted in a key stay together as one setting.
         OrderedDictionary<string, JsonElement> kept = [];
         foreach (JsonProperty member in value.EnumerateObject())
         {
@@ -124,12 +129,12 @@ internal static class JsonText
             else if (path.Length > 0)
                 kept.Add(member.Name, member.Value);
             else
-                throw new FormatException($"\"{member.Name}\" can't be the first part of a setting's name.");
+                throw new FormatException($"\"{member.Name}\" is not valid as the first segment of a setting's name.");
         }
         if (kept.Count > 0 || (path.Length > 0 && !value.EnumerateObject().Any()))
             settings.Add(new Setting(path, JsonSerializer.Serialize(kept, Plain), IsJson: true));
     }
 
-    // "Logging:LogLevel" is a path in these files.
+    // In these files, a member name such as "Logging:LogLevel" is a path.
     private static bool IsSpreadable(string name) => SettingPath.Split(name).All(SettingPath.IsPart);
 }

@@ -1,7 +1,10 @@
 namespace Coordinator.Configuration;
 
-/// <summary>A setting of a file.</summary>
-/// <param name="Path">Its parts separated by ':', as in "Shop:Currency".</param>
-/// <param name="Value">Text, or JSON.</param>
-/// <param name="IsJson">The value is JSON: a number, true, false, null, a list, or an object.</param>
+/// <summary>A setting that is read from or written to a settings file.</summary>
+/// <param name="Path">The setting's name, with segments separated by ':', as in "Shop:Currency".</param>
+/// <param name="Value">The value, as text or JSON.</param>
+/// <param name="IsJson">
+/// Whether <paramref name="Value"/> is JSON: a number, a Boolean, null, a list or an object. The default is
+/// <see langword="false"/>.
+/// </param>
 public sealed record Setting(string Path, string Value, bool IsJson = false);

@@ -3,47 +3,65 @@ using Coordinator.Client;
 
 namespace Coordinator.Configuration;
 
-/// <summary>Settings as text: appsettings.json, other JSON, also that of other tools, and .env files, as editors and shells save them.</summary>
+/// <summary>
+/// Reads and writes settings files: appsettings.json, other JSON including exports of other tools, and .env files.
+/// </summary>
 public static class SettingsFile
 {
-    /// <summary>
-    /// The settings of a file, in its order. Its name says its format, such as appsettings.Production.json or .env.local;
-    /// otherwise its text does.
-    /// </summary>
-    /// <exception cref="IOException">It can't be read.</exception>
-    /// <exception cref="FormatException">It holds something else; the message says where.</exception>
+    /// <summary>Reads the settings from a file.</summary>
+    /// <remarks>
+    /// The format is determined by the file name, such as appsettings.Production.json or .env.local, or otherwise by
+    /// the content.
+    /// </remarks>
+    /// <param name="file">The path of the file.</param>
+    /// <returns>The settings, in the order of the file.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="file"/> is <see langword="null"/>, empty or white space.
+    /// </exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="FormatException">The content is not a valid settings file.</exception>
     public static IReadOnlyList<Setting> Read(string file)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(file);
         return Parse(File.ReadAllBytes(file), Path.GetFileName(file));
     }
 
-    /// <summary>As <see cref="Read"/>, of what was read already.</summary>
-    /// <param name="content">In UTF-8 or UTF-16, with a byte-order mark or without.</param>
-    /// <param name="name">Of the file, for its format and for messages.</param>
-    /// <exception cref="FormatException">It holds something else; the message says where.</exception>
+    /// <summary>Parses the content of a settings file in the same way as <see cref="Read"/>.</summary>
+    /// <param name="content">The content in UTF-8 or UTF-16, with or without a byte order mark.</param>
+    /// <param name="name">
+    /// The file name, which determines the format and appears in error messages. The default is an empty string, which
+    /// detects the format from the content.
+    /// </param>
+    /// <returns>The settings, in the order of the file.</returns>
+    /// <exception cref="FormatException">The content is not a valid settings file.</exception>
     public static IReadOnlyList<Setting> Parse(ReadOnlySpan<byte> content, string name = "")
     {
         ArgumentNullException.ThrowIfNull(name);
         string title = name.Length > 0 ? name : "The text";
         string text = TextDecoder.Decode(content)
-            ?? throw new FormatException($"{title} is no text in UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}): save it in one of these.");
+            ?? throw new FormatException($"{title} is not valid UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
         try
         {
             return FormatOf(name, text) == SettingsFormat.Json ? JsonText.Parse(text) : EnvText.Parse(text);
         }
         catch (JsonException e)
         {
-            throw new FormatException($"{title} can't be read. {JsonText.Describe(e, text)}", e);
+            throw new FormatException($"{title} cannot be parsed. {JsonText.Describe(e, text)}", e);
         }
         catch (FormatException e)
         {
-            throw new FormatException($"{title} can't be read. {e.Message}", e);
+            throw new FormatException($"{title} cannot be parsed. {e.Message}", e);
         }
     }
 
-    /// <summary>The text of a file with these settings. It ends with a line end, and has no byte-order mark.</summary>
-    /// <exception cref="FormatException">A value is said to be JSON, and is none; or the format can't have a name.</exception>
+    /// <summary>Formats settings as the text of a file.</summary>
+    /// <param name="settings">The settings to write.</param>
+    /// <param name="format">The file format.</param>
+    /// <returns>The text, which ends with a line break and has no byte order mark.</returns>
+    /// <exception cref="FormatException">
+    /// A value is declared as JSON but is invalid, or the format cannot represent a setting's name.
+    /// </exception>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="format"/> is not a defined value.</exception>
     public static string Format(IEnumerable<Setting> settings, SettingsFormat format)
     {
         ArgumentNullException.ThrowIfNull(settings);
@@ -51,11 +69,11 @@ public static class SettingsFile
         {
             SettingsFormat.Json => JsonText.Format(settings),
             SettingsFormat.Env => EnvText.Format(settings),
-            _ => throw new ArgumentOutOfRangeException(nameof(format), format, "There is no such format."),
+            _ => throw new ArgumentOutOfRangeException(nameof(format), format, "The settings format is not supported."),
         };
     }
 
-    /// <summary>Of JSON: "[Shop]" begins a section of an INI file.</summary>
+    /// <summary>Returns whether the text starts a JSON list, as opposed to an INI section such as "[Shop]".</summary>
     private static bool IsList(string text) =>
         text.AsSpan().TrimStart() is ['[', .. var items] && items.TrimStart() is ['{' or '[' or '"' or ']', ..];
 

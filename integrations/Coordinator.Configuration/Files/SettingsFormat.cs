@@ -1,11 +1,11 @@
 namespace Coordinator.Configuration;
 
-/// <summary>How a file has its settings.</summary>
+/// <summary>Specifies the format of a settings file.</summary>
 public enum SettingsFormat
 {
-    /// <summary>As appsettings.json: comments and commas at the end of a list are allowed.</summary>
+    /// <summary>JSON, as in appsettings.json. Comments and trailing commas are allowed.</summary>
     Json,
 
-    /// <summary>As .env: a line for each setting, its parts separated by "__".</summary>
+    /// <summary>The .env format, with one line per setting and name segments separated by "__".</summary>
     Env,
 }

@@ -4,9 +4,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// An import while others may write. Invariant: when it ends, there was one revision at which all settings were as given. Two
-/// imports at once would otherwise leave a mix of both: each writes only what differs from what it has read.
+/// Imports settings while other clients may be writing. On success, there was a revision at which all settings had the
+/// imported values.
 /// </summary>
+/// <remarks>
+/// Without that check, two concurrent imports could leave a mix of both, because each writes only the differences from
+/// what it has read.
+/// </remarks>
 internal sealed class SettingsImport(CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options)
 {
     private const int TriesMax = 100;
@@ -22,7 +26,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             ImportResult result = plan.ToResult();
             if (options.IsTrial || plan.IsEmpty)
                 return Join(done, result);
-            // Before the first is sent: what can't be stored must not be found out in the middle.
+            // Build all batches first, so that an invalid setting is not discovered halfway through the import.
             IReadOnlyList<Step[]> batches = plan.Batches();
             if (await ExecuteAsync(batches, plan.Checks, cancellationToken).ConfigureAwait(false) is not { } last)
                 continue;
@@ -30,10 +34,14 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             if (await IsWholeAsync(last, cancellationToken).ConfigureAwait(false))
                 return done;
         }
-        throw new ConditionFailedException($"Others change the settings below \"{prefix}\" all the time. Import them again when nobody does.");
+        throw new ConditionFailedException($"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
-    /// <returns>The revision of the last one; null: others have changed what the file has too, and nothing was done.</returns>
+    /// <summary>Executes the batches.</summary>
+    /// <returns>
+    /// The revision of the last batch, or null if another client changed one of the file's settings and nothing was
+    /// written.
+    /// </returns>
     private async Task<long?> ExecuteAsync(IReadOnlyList<Step[]> batches, IReadOnlyList<Check> checks, CancellationToken cancellationToken)
     {
         foreach (Step[] steps in batches.Count > 1 ? batches : [])
@@ -61,7 +69,9 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         return revision;
     }
 
-    /// <summary>Whether the cluster would take them, as far as it can tell without doing it: the condition never holds.</summary>
+    /// <summary>
+    /// Tests whether the cluster would reject the steps, using a transaction whose condition is never true.
+    /// </summary>
     private async Task<CoordinatorException?> RefusalOfAsync(Step[] steps, CancellationToken cancellationToken)
     {
         try
@@ -76,7 +86,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         }
     }
 
-    /// <summary>Says which setting it is that was refused.</summary>
+    /// <summary>Finds the rejected key by bisection and returns an exception that names it.</summary>
     private async Task<CoordinatorException> NameAsync(CoordinatorException refusal, Step[] steps, CancellationToken cancellationToken)
     {
         while (steps.Length > 1)
@@ -84,7 +94,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             Step[] half = [.. steps.Take(steps.Length / 2)];
             steps = await RefusalOfAsync(half, cancellationToken).ConfigureAwait(false) is null ? [.. steps.Skip(half.Length)] : half;
         }
-        return new CoordinatorException(refusal.Code, $"\"{KeyOf(steps[0])}\" was refused, and nothing of what was to be changed with it is. {refusal.Message}", refusal);
+        return new CoordinatorException(refusal.Code, $"\"{KeyOf(steps[0])}\" was rejected, and no change in its transaction was applied. {refusal.Message}", refusal);
     }
 
     private static string KeyOf(Step step) => step.Operation.Put?.Key ?? step.Operation.Delete.Key;
@@ -97,7 +107,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
                 .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
             return ImportPlan.Make(prefix, settings, then.Entries, options.DeletesOthers).IsEmpty;
         }
-        // So much has been written since: what is there now tells.
+        // That revision has been compacted, so compare with the current state in another attempt.
         catch (RevisionCompactedException)
         {
             return false;

@@ -3,33 +3,43 @@ using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 
-/// <summary>Settings as they were.</summary>
+/// <summary>Provides extension methods that roll settings back to an earlier revision.</summary>
 public static class SettingsRollBackExtensions
 {
     /// <summary>
-    /// <see cref="CoordinatorConfiguration.RollBackAsync"/>, after which an application has the settings that it had then. Of two keys for one
-    /// setting, such as "app/Currency" and "app/currency", the one that was written last counts, and of a feature's switch and its conditions too; a
-    /// roll-back writes both at once. So the one that counted is written once more.
+    /// Rolls back the settings under a prefix, so that applications see the same settings as at an earlier revision.
     /// </summary>
-    /// <param name="prefix">As in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.</param>
-    /// <returns>The revision after it.</returns>
-    /// <exception cref="RevisionCompactedException">The revision is no longer kept.</exception>
+    /// <remarks>
+    /// This method extends <see cref="CoordinatorConfiguration.RollBackAsync"/>. If two keys map to one setting, such
+    /// as "app/Currency" and "app/currency", the key that was written last takes effect. The same applies to a feature
+    /// flag's switch and its conditions. A rollback writes both at once, so this method then rewrites the key that was
+    /// in effect.
+    /// </remarks>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">
+    /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
+    /// </param>
+    /// <param name="revision">The revision to restore.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The revision after the rollback.</returns>
+    /// <exception cref="RevisionCompactedException">The revision is no longer retained.</exception>
     public static async Task<long> RollBackSettingsAsync(
         this CoordinatorConfiguration configuration, string prefix, long revision, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(configuration);
         prefix = SettingPath.ToPrefix(prefix);
-        // Before it: the revision may be forgotten by the next change.
+        // Read the old state first, because the next change may compact that revision.
         ConfigSnapshot then = await configuration
             .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
         long made = await configuration.RollBackAsync(prefix, revision, cancellationToken).ConfigureAwait(false);
-        // What hides others comes first, so that no feature is on meanwhile that was off.
+        // Rewrite overriding keys first, so that no disabled feature is briefly enabled.
         made = await WriteAgainAsync(configuration, prefix, now => CountedThen(then.Entries, now, prefix), made, cancellationToken).ConfigureAwait(false);
         return await WriteAgainAsync(configuration, prefix, now => HiddenSince(then.Entries, now, prefix), made, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <param name="choose">The keys, of all that there are now.</param>
-    /// <returns>The revision after it.</returns>
+    /// <summary>Rewrites keys so that they take precedence.</summary>
+    /// <param name="choose">Selects the keys to rewrite from the current entries.</param>
+    /// <returns>The resulting revision.</returns>
     private static async Task<long> WriteAgainAsync(
         CoordinatorConfiguration configuration, string prefix, Func<IReadOnlyList<ConfigEntry>, IEnumerable<string>> choose, long revision,
         CancellationToken cancellationToken)
@@ -39,7 +49,7 @@ public static class SettingsRollBackExtensions
         foreach (ConfigEntry entry in now.Entries.Where(entry => entry.SessionId is null && keys.Contains(entry.Key)))
         {
             string path = SettingPath.Of(entry.Key, prefix);
-            // Unless somebody has changed the setting since.
+            // Skip the write if another client has changed the setting in the meantime.
             IEnumerable<ConfigEntry> same = now.Entries.Where(other => SettingPath.Of(other.Key, prefix).Equals(path, StringComparison.OrdinalIgnoreCase));
             TransactionResult again = await configuration.Transaction()
                 .If([.. same.Select(one => Check.ModifyRevision(one.Key).Is(one.ModifyRevision))])
@@ -50,7 +60,10 @@ public static class SettingsRollBackExtensions
         return revision;
     }
 
-    /// <summary>The keys that counted then and don't now: of several for one setting, and of a feature's switch and its conditions.</summary>
+    /// <summary>
+    /// Returns the keys that were in effect then but are not now, among several keys for one setting or a feature
+    /// flag's switch and conditions.
+    /// </summary>
     private static IEnumerable<string> CountedThen(IReadOnlyList<ConfigEntry> then, IReadOnlyList<ConfigEntry> now, string prefix)
     {
         Dictionary<string, string> counted = Counting(then, prefix), counting = Counting(now, prefix);
@@ -58,14 +71,14 @@ public static class SettingsRollBackExtensions
             .Concat(Hidden(then, prefix).Except(Hidden(now, prefix)).Select(key => counted[FeatureFlag.FlagOf(SettingPath.Of(key, prefix))!]));
     }
 
-    /// <summary>The conditions that a switch hides now, and didn't then.</summary>
+    /// <summary>Returns the conditions that a switch overrides now but did not override then.</summary>
     private static IEnumerable<string> HiddenSince(IReadOnlyList<ConfigEntry> then, IReadOnlyList<ConfigEntry> now, string prefix) =>
         Hidden(now, prefix).Except(Hidden(then, prefix));
 
     private static IEnumerable<string> Hidden(IReadOnlyList<ConfigEntry> entries, string prefix) =>
         entries.Select(entry => entry.Key).Except(SettingsTable.InEffect(entries, prefix).Select(entry => entry.Key));
 
-    /// <summary>The key that counts for each setting, by its path.</summary>
+    /// <summary>Returns the key that is in effect for each setting, by path.</summary>
     private static Dictionary<string, string> Counting(IReadOnlyList<ConfigEntry> entries, string prefix) => SettingsTable.InOrder(entries, prefix)
         .GroupBy(entry => SettingPath.Of(entry.Key, prefix), StringComparer.OrdinalIgnoreCase)
         .ToDictionary(same => same.Key, same => same.Last().Key, StringComparer.OrdinalIgnoreCase);

@@ -6,22 +6,37 @@ using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 
-/// <summary>Settings from files to Coordinator, and back.</summary>
+/// <summary>Provides extension methods that import settings into Coordinator and export them.</summary>
 public static class SettingsTransferExtensions
 {
     private const string Json = "application/json";
 
-    /// <summary>
-    /// Stores settings below a prefix, each under a key of its own. One that is there under another spelling, such as
-    /// "app/shop__currency", keeps its key. What is the same already is not written, and what is not among them stays; a list takes the
-    /// place of a whole other one. Up to 128 changes are one revision. If others change these settings meanwhile, it begins anew: when
-    /// it ends, they were all as given at one moment.
-    /// </summary>
-    /// <param name="prefix">As in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.</param>
-    /// <exception cref="ArgumentException">A setting can't be stored; nothing was changed.</exception>
-    /// <exception cref="ConditionFailedException">Others change them all the time; some may be done.</exception>
-    /// <exception cref="CoordinatorException">The cluster refused; of many changes some may be done.</exception>
-    /// <exception cref="TimeoutException">The cluster can't be reached; of many changes some may be done.</exception>
+    /// <summary>Stores settings under a prefix, each in its own key.</summary>
+    /// <remarks>
+    /// <para>A setting that already exists under another spelling, such as "app/shop__currency", keeps its key.
+    /// Unchanged settings are not written, other settings are kept by default, and a list replaces the whole stored
+    /// list.</para>
+    /// <para>Up to 128 changes are applied as one revision. If another client changes these settings concurrently, the
+    /// import restarts. On success, all settings had the imported values at one point in time.</para>
+    /// </remarks>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">
+    /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
+    /// </param>
+    /// <param name="settings">The settings to store.</param>
+    /// <param name="options">The import options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The changes that were made.</returns>
+    /// <exception cref="ArgumentException">A setting cannot be stored. Nothing was changed.</exception>
+    /// <exception cref="ConditionFailedException">
+    /// Other clients keep changing the settings. Some changes may have been applied.
+    /// </exception>
+    /// <exception cref="CoordinatorException">
+    /// The cluster rejected a change. In a large import, some changes may have been applied.
+    /// </exception>
+    /// <exception cref="TimeoutException">
+    /// The cluster is unreachable. In a large import, some changes may have been applied.
+    /// </exception>
     public static async Task<ImportResult> ImportAsync(
         this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> settings,
         ImportOptions? options = null, CancellationToken cancellationToken = default)
@@ -32,8 +47,8 @@ public static class SettingsTransferExtensions
             .RunAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Each setting by itself, and each once.</summary>
-    /// <exception cref="ArgumentException">A setting can't be stored.</exception>
+    /// <summary>Splits objects into individual settings and rejects duplicates.</summary>
+    /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
     internal static IReadOnlyList<Setting> Prepare(IEnumerable<Setting> settings)
     {
         try
@@ -47,21 +62,38 @@ public static class SettingsTransferExtensions
     }
 
     /// <summary>
-    /// The settings below a prefix as an application has them, in order of their names: where two keys mean the same one, the
-    /// one that counts.
+    /// Reads the settings under a prefix as an application sees them. If two keys map to one setting, the key that is
+    /// in effect is used.
     /// </summary>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">
+    /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The settings, ordered by name.</returns>
     /// <exception cref="FormatException">
-    /// A value is no text, or is said to be JSON and is none; or a key begins with a separator behind the prefix, as in "app/__x". The
+    /// A value is not text or is invalid JSON, or a key has a separator directly after the prefix, as in "app/__x". The
     /// message names the key.
     /// </exception>
-    /// <inheritdoc cref="ImportAsync"/>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
+    /// <exception cref="TimeoutException">The cluster is unreachable.</exception>
     public static Task<IReadOnlyList<Setting>> ExportAsync(
         this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default) =>
         configuration.ExportAsync(prefix, problem => throw new FormatException(problem), cancellationToken);
 
-    /// <summary>As the other, without what a file of settings can't have: a picture, a value that is broken.</summary>
-    /// <param name="leaveOut">Told of each key that is left out, in a sentence that names it.</param>
-    /// <inheritdoc cref="ExportAsync(CoordinatorConfiguration, string, CancellationToken)"/>
+    /// <summary>
+    /// Reads the settings under a prefix as an application sees them, and skips keys that a settings file cannot
+    /// represent, such as binary or malformed values.
+    /// </summary>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">
+    /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
+    /// </param>
+    /// <param name="leaveOut">Called for each skipped key with a message that names it.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The settings, ordered by name.</returns>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
+    /// <exception cref="TimeoutException">The cluster is unreachable.</exception>
     public static async Task<IReadOnlyList<Setting>> ExportAsync(
         this CoordinatorConfiguration configuration, string prefix, Action<string> leaveOut, CancellationToken cancellationToken = default)
     {
@@ -77,7 +109,7 @@ public static class SettingsTransferExtensions
             try
             {
                 if (!SettingPath.IsPart(SettingPath.Split(path)[0]))
-                    throw new FormatException($"The key \"{entry.Key}\" can't be exported: behind \"{prefix}\" it begins with a separator, as no setting of a file does.");
+                    throw new FormatException($"The key \"{entry.Key}\" cannot be exported because it has a separator directly after \"{prefix}\", which a settings file cannot represent.");
                 tree.Put(path, ToNode(entry));
             }
             catch (FormatException e)
@@ -96,7 +128,7 @@ public static class SettingsTransferExtensions
         && StoredSetting.IsJson(entry.ContentType) == stored.IsJson
         && entry.Value.Span.SequenceEqual(Encoding.UTF8.GetBytes(stored.Value));
 
-    /// <summary>Null: the value is something else.</summary>
+    /// <summary>Parses the value as a JSON object. Returns null if it is not one.</summary>
     internal static JsonObject? ToObject(ConfigEntry entry)
     {
         try
@@ -109,7 +141,7 @@ public static class SettingsTransferExtensions
         }
     }
 
-    // Text that would be read as something else is stored as a string of JSON.
+    // Store text as a JSON string if it would otherwise be read as something else.
     private static Setting ToStored(Setting setting) => setting.IsJson || StoredSetting.IsPlain(setting.Value)
         ? setting
         : setting with { Value = JsonText.Quote(setting.Value), IsJson = true };
@@ -117,7 +149,7 @@ public static class SettingsTransferExtensions
     private static JsonNode? ToNode(ConfigEntry entry)
     {
         string text = TextDecoder.Decode(entry.Value.Span)
-            ?? throw new FormatException($"The value of \"{entry.Key}\" is no text, and can't be exported.");
+            ?? throw new FormatException($"The value of \"{entry.Key}\" cannot be exported because it is not text.");
         bool isDeclared = StoredSetting.IsJson(entry.ContentType);
         if (!isDeclared && !StoredSetting.MayBeJson(text))
             return JsonValue.Create(TextDecoder.WithoutLineEnd(text));

@@ -5,20 +5,25 @@ using Coordinator.Configuration.Provider;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// Settings put together to one JSON object. As in .NET's configuration letter case makes no difference, and a setting may have
-/// a value and parts: "Shop": "x", "Shop:Currency": "EUR".
+/// Combines settings into one JSON object. As in .NET configuration, names are case-insensitive and a setting can have
+/// both a value and children, such as "Shop": "x" and "Shop:Currency": "EUR".
 /// </summary>
-/// <param name="listsByNumbers">What has parts 0, 1, 2 and so on is a list: variables of the environment have no others.</param>
+/// <param name="listsByNumbers">
+/// Whether children named 0, 1, 2 and so on form a list, which is the only way that environment variables express
+/// lists.
+/// </param>
 internal sealed class SettingsTree(bool listsByNumbers = false)
 {
     private readonly Place _root = new(listsByNumbers);
 
-    /// <summary>Puts a value over what is there. An object is merged with one that is there, a list takes its place.</summary>
+    /// <summary>
+    /// Sets a value. An object is merged with an existing object, and a list replaces the existing value.
+    /// </summary>
     public void Put(string path, JsonNode? value) => _root.Below(path).Take(value);
 
     public JsonObject ToJson() => _root.ToObject();
 
-    /// <summary>As <see cref="ToJson"/>, or the list that all of it is.</summary>
+    /// <summary>Like <see cref="ToJson"/>, but returns a list if the root is one.</summary>
     public JsonNode? ToNode() => _root.ToItem();
 
     private sealed class Place(bool listsByNumbers)
@@ -29,7 +34,9 @@ internal sealed class SettingsTree(bool listsByNumbers = false)
         private readonly bool _listsByNumbers = listsByNumbers;
         private bool _isList = listsByNumbers;
 
-        /// <summary>Beside parts null, {} and [] say nothing.</summary>
+        /// <summary>
+        /// Whether this node has a value of its own. If it has children, null, {} and [] do not count.
+        /// </summary>
         private bool HasOwnValue => _hasValue && (_parts.Count == 0 || _value is not (null or JsonObject or JsonArray));
 
         public Place Below(string path)
@@ -95,7 +102,10 @@ internal sealed class SettingsTree(bool listsByNumbers = false)
             : IsWholeList() ? new JsonArray([.. _parts.Values.Select(part => part.ToItem())])
             : ToObject();
 
-        /// <summary>Otherwise it is an object whose members have numbers for names: to .NET that is the same.</summary>
+        /// <summary>
+        /// Returns whether the children can be written as a list. Otherwise, they are written as an object with numeric
+        /// names, which .NET treats the same way.
+        /// </summary>
         private bool IsWholeList() => _isList
             && _parts.Select((part, i) => part.Key == i.ToString(CultureInfo.InvariantCulture)).All(isNext => isNext)
             && !_parts.Values.Any(part => part.HasOwnValue && part._parts.Count > 0);

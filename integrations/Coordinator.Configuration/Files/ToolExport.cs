@@ -4,19 +4,20 @@ using Coordinator.Client;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// Settings as other tools write them: a list of names and values (az webapp config appsettings, consul kv export), what etcdctl and
-/// kubectl answer as JSON.
+/// Reads settings that other tools export: lists of names and values (az webapp config appsettings, consul kv export),
+/// and the JSON output of etcdctl and kubectl.
 /// </summary>
 internal static class ToolExport
 {
     private static readonly string[] Names = ["name", "key"];
 
-    /// <returns>Null: it is none of these.</returns>
-    /// <exception cref="FormatException">It is one, and a value in it is no text.</exception>
+    /// <summary>Reads an export.</summary>
+    /// <returns>The settings, or null if the JSON has none of these formats.</returns>
+    /// <exception cref="FormatException">A value in the export is not text.</exception>
     public static IReadOnlyList<Setting>? Read(JsonElement root) => root.ValueKind switch
     {
         JsonValueKind.Array when root.GetArrayLength() > 0 && root.EnumerateArray().All(IsPair) =>
-            // Only Consul has flags, and then the values are in base64.
+            // Only Consul exports have flags, and their values are Base64.
             [.. root.EnumerateArray().SelectMany(pair => OfPair(pair, isNameEncoded: false, isValueEncoded: Has(pair, "flags")))],
         JsonValueKind.Object when Has(root, "header") && root.TryGetProperty("kvs", out JsonElement keys) && keys.ValueKind == JsonValueKind.Array =>
             [.. keys.EnumerateArray().SelectMany(pair => OfPair(pair, isNameEncoded: true, isValueEncoded: true))],
@@ -41,11 +42,12 @@ internal static class ToolExport
         string name = NameOf(pair) ?? "";
         if (isNameEncoded)
             name = Decode(name, name);
-        // Typed into a portal, as of a .env file: no variable's name begins or ends with a blank.
+        // Trim names that were typed into a portal, as in a .env file. A variable name never begins or ends with a
+        // space.
         else if (!isValueEncoded)
             name = name.Trim();
         string value = pair.TryGetProperty("value", out JsonElement found) ? found.GetString() ?? "" : "";
-        // A folder of Consul's.
+        // Skip Consul folders.
         if (!name.EndsWith('/'))
             yield return new Setting(SettingPath.Of(name.TrimStart('/')), isValueEncoded ? Decode(value, name) : value);
     }
@@ -55,6 +57,6 @@ internal static class ToolExport
         byte[] bytes = new byte[base64.Length];
         return Convert.TryFromBase64String(base64, bytes, out int length) && TextDecoder.Decode(bytes.AsSpan(0, length)) is { } text
             ? text
-            : throw new FormatException($"The value of \"{name}\" is no text.");
+            : throw new FormatException($"The value of \"{name}\" is not text.");
     }
 }

@@ -3,14 +3,16 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Whether an application may take its settings from the cluster that answers now. At the same address may be another one than
-/// before, such as an empty one whose folder was mistyped, and settings that are not there would be gone.
+/// Decides whether an application can take its settings from the cluster that currently responds. A different cluster
+/// may be at the same address, such as an empty one started with a mistyped data folder, and using it would drop
+/// settings.
 /// </summary>
 internal static class AnotherCluster
 {
-    /// <param name="clusterId">That the known settings are of; empty: it is not known.</param>
+    /// <summary>Counts the known settings that a different cluster lacks.</summary>
+    /// <param name="clusterId">The cluster that the known settings came from, or empty if it is unknown.</param>
     /// <returns>
-    /// How many of them are missing in another cluster; 0: it is the same one, was restored from it, or has them all.
+    /// The count, which is 0 if the cluster is the same, was restored from it or has all the settings.
     /// </returns>
     public static int Lacks(string clusterId, IEnumerable<ConfigEntry> known, ConfigSnapshot found)
     {
@@ -22,7 +24,7 @@ internal static class AnotherCluster
         {
             if (!there.TryGetValue(entry.Key, out ConfigEntry? same))
                 missing++;
-            // No two clusters give the same revision: this key came with a backup.
+            // Two clusters never issue the same revision, so this key came from a backup of the known cluster.
             else if (same.ModifyRevision == entry.ModifyRevision || (entry.CreateRevision > 0 && same.CreateRevision == entry.CreateRevision))
                 return 0;
         }

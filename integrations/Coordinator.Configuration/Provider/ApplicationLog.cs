@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The application's logging, which is made only after its configuration. Until then warnings go to the standard error output
-/// at once: whoever waits for a start has to see why it takes so long. Thread-safe.
+/// Forwards to the application's logging, which is created only after its configuration. Until then, warnings go
+/// directly to standard error, so that the cause of a slow start is visible. This type is thread-safe.
 /// </summary>
 internal sealed class ApplicationLog(ILoggerFactory? loggers) : ILoggerFactory
 {
@@ -16,7 +16,7 @@ internal sealed class ApplicationLog(ILoggerFactory? loggers) : ILoggerFactory
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 
-    /// <summary>The factory is the application's own.</summary>
+    /// <summary>Does nothing, because the application owns the factory.</summary>
     public void Dispose()
     {
     }
@@ -61,7 +61,7 @@ internal sealed class ApplicationLog(ILoggerFactory? loggers) : ILoggerFactory
                     return;
                 }
             }
-            // The host is gone, or its log is broken: settings are followed all the same.
+            // The host is disposed or its logging has failed. Settings must still be updated.
             catch (Exception)
             {
             }

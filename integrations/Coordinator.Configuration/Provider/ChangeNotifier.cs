@@ -3,19 +3,21 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Tells the application that its settings have changed. Invariants: its handlers run one after the other, and hold up nothing but
-/// each other; what changes while they run is told them once, after that. Thread-safe.
+/// Notifies the application that its settings have changed. Handlers run sequentially and delay only each other.
+/// Changes that arrive while they run cause one further notification. This type is thread-safe.
 /// </summary>
 internal sealed class ChangeNotifier(Action tell, ILogger log)
 {
-    /// <summary>Handlers that take longer are not waited for.</summary>
+    /// <summary>The maximum time to wait for the handlers.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private Task? _telling;
     private bool _hasMore;
 
-    /// <summary>Ends when the application has been told, or takes its time.</summary>
+    /// <summary>
+    /// Notifies the application, and completes when the handlers have finished or the wait times out.
+    /// </summary>
     public async Task TellAsync()
     {
         Task telling;
@@ -46,7 +48,7 @@ internal sealed class ChangeNotifier(Action tell, ILogger log)
             {
                 tell();
             }
-            // Whatever the application does with them: the next change has to find it again.
+            // A failing handler must not prevent later notifications.
             catch (Exception e)
             {
                 SettingsLog.ListenerFailed(log, e);

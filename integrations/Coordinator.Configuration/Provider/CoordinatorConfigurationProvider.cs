@@ -10,12 +10,12 @@ using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The settings below a prefix. Invariant: what an application reads is one revision, whole; once it has settings it keeps
-/// them, whatever becomes of the service.
+/// Provides the settings under a prefix. The application always sees one complete revision, and it keeps its settings
+/// if the service becomes unavailable.
 /// </summary>
 internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, ISettingsOnTrial, IDisposable
 {
-    /// <summary>So long at most are changes that come one upon the other gathered before the application has them.</summary>
+    /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
     private static readonly TimeSpan GatheringMax = TimeSpan.FromMilliseconds(200);
 
     private readonly string _prefix;
@@ -35,19 +35,20 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly ReleaseFollower _releases;
     private readonly CancellationTokenSource _stopping = new();
 
-    // Of whoever changes the table or makes settings of it.
+    // Held while changing the table or merging it into settings.
     private readonly SemaphoreSlim _turn = new(1);
 
-    // What somebody sees in the place of the settings, who looks what others would do.
+    // Overrides the settings for code that is evaluating a preview.
     private readonly AsyncLocal<SettingsView?> _view = new();
     private volatile int _views;
     private long _revision;
 
-    // Whose settings these are; empty: nobody's yet, or of one that has not said which it is.
+    // The cluster that the settings came from. Empty if none were loaded yet or the cluster did not report its id.
     private string _clusterId = "";
     private Task? _following;
 
-    /// <param name="own">The cluster that the client leads to, if the application is a part of it.</param>
+    /// <summary>Creates the provider.</summary>
+    /// <param name="own">The cluster that the client connects to, if it is hosted in this application.</param>
     public CoordinatorConfigurationProvider(
         string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartPatience patience, OwnService? own = null)
     {
@@ -69,20 +70,22 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _host = new HostObserver(this, _releases.Prepare, Use, e => SettingsLog.ReleasesNotRead(_log, prefix, e.Message));
     }
 
-    /// <summary>All changes up to there are taken over.</summary>
+    /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
-    /// <summary>Those that whoever asks is to see.</summary>
+    /// <summary>The settings for the current caller, which are a preview if one is active.</summary>
     private MergedSettings Settings => (_views > 0 ? _view.Value?.Settings : null) ?? (MergedSettings)Data;
 
-    /// <summary>Waits for the settings the first time. Later on they are what they are now already.</summary>
+    /// <summary>
+    /// Waits for the initial settings. Later calls do nothing, because the settings are kept up to date.
+    /// </summary>
     public override void Load()
     {
         if (_following is not null)
             return;
         try
         {
-            // Not on this thread, which may have a context that it blocks.
+            // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
             long revision = Task.Run(StartAsync).GetAwaiter().GetResult();
             _following = Task.Run(() => Task.WhenAll(FollowAsync(revision), FollowReleasesAsync()));
             if (_own is null && revision > 0)
@@ -90,13 +93,15 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         catch
         {
-            // Nobody else will: the configuration is never made.
+            // The configuration is never built, so nothing else will dispose this provider.
             Dispose();
             throw;
         }
     }
 
-    /// <summary>A part of what this source has whole is none of the sources before it.</summary>
+    /// <summary>
+    /// Looks up a setting. A value that this source replaces as a whole hides its children in earlier sources.
+    /// </summary>
     public override bool TryGet(string key, out string? value)
     {
         MergedSettings settings = Settings;
@@ -110,24 +115,27 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     public void Dispose()
     {
         _host.Dispose();
-        // A cluster that the application is a part of stops with it.
+        // Skip the final report for a cluster that is hosted in this application, because it stops with the
+        // application.
         if (_own is null && _following is not null && !_stopping.IsCancellationRequested)
             _releases.End();
         _stopping.Cancel();
         _client.Dispose();
-        // The token source is left to those who still look at it.
+        // The token source is not disposed, because background tasks may still use it.
     }
 
     public override string ToString() => $"Coordinator: \"{_prefix}\" at {_endpoints}";
 
-    /// <returns>The revision that the settings are of; 0: they have yet to be read.</returns>
+    /// <summary>Loads the initial settings.</summary>
+    /// <returns>Their revision, or 0 if they still have to be read from the cluster.</returns>
     private async Task<long> StartAsync()
     {
         (ConfigSnapshot? copy, IReadOnlyList<ConfigEntry> copiedReleases, string noCopy) = ReadCopy();
         ConfigSnapshot formerReleases = new(copy?.Revision ?? 0, copiedReleases);
         TimeSpan patience = _patience.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
         long began = Stopwatch.GetTimestamp();
-        // A client of its own: a start that can't wait for long has little time for each request, and for a silo that is off.
+        // Use a separate client with a short request timeout, so that an unavailable server does not use up the startup
+        // timeout.
         _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(patience);
         if (_own is not null)
             OwnService.Connect(_clientOptions, _own.OpenStored);
@@ -137,14 +145,14 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             (ConfigSnapshot snapshot, Exception? unconfirmed) = await SettingsReader
                 .ReadAsync(starting.Configuration, _prefix, patience, _stopping.Token).ConfigureAwait(false);
             _patience.Renew(_endpoints);
-            // A silo that is cut off may know less than this application did.
+            // A server without a quorum may have older settings than the local copy.
             if (unconfirmed is not null && copy?.Revision > snapshot.Revision)
             {
                 _releases.Start(formerReleases);
                 StartWithoutService(unconfirmed, copy, noCopy);
                 return 0;
             }
-            // Another cluster answers. That is said when the settings are read again, which is at once.
+            // A different cluster responded. The next read, which follows immediately, logs that.
             if (copy is not null && AnotherCluster.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
                 _releases.Start(formerReleases);
@@ -154,7 +162,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             ReadConsistency consistency = unconfirmed is null ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
             await _releases.StartAsync(starting.Configuration, formerReleases, consistency, patience - Stopwatch.GetElapsedTime(began), _stopping.Token)
                 .ConfigureAwait(false);
-            // What was used before goes on being used where the value that is there now can't be.
+            // Load the copy first, so that its values stay in use where the current values are invalid.
             if (copy is not null)
                 Use(copy);
             bool isWhole = await TakeAsync(starting.Configuration, snapshot, patience - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
@@ -172,7 +180,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
     }
 
-    /// <returns>Why there is none, where there should be one.</returns>
+    /// <summary>Reads the local copy.</summary>
+    /// <returns>The copy and its rollouts, or the reason why a configured copy is unusable.</returns>
     private (ConfigSnapshot? Copy, IReadOnlyList<ConfigEntry> Releases, string NoCopy) ReadCopy()
     {
         try
@@ -181,7 +190,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         catch (Exception e) when (e is IOException or InvalidDataException)
         {
-            return (null, [], $" Nor is there a copy to start from. {e.Message}");
+            return (null, [], $" The local copy cannot be used either. {e.Message}");
         }
     }
 
@@ -197,8 +206,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             _patience.Renew(_endpoints);
             throw new InvalidOperationException(
-                $"The settings below \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. {reason.Message}{noCopy}"
-                + $" An application that can start without them says so: {nameof(CoordinatorConfigurationOptions.Optional)}.",
+                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. {reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
                 reason);
         }
         SettingsLog.StartedWithout(_log, _prefix, reason.Message + noCopy);
@@ -254,12 +262,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             }
             catch (RevisionCompactedException e)
             {
-                // So far behind that the history has been forgotten, or in another cluster.
+                // The history has been compacted past this revision, or the cluster has changed.
                 SettingsLog.Interrupted(_log, _prefix, e.Message);
                 revision = 0;
                 continue;
             }
-            // Whatever it is: an application that runs for months must not stop following its settings.
+            // Catch every exception, because a long-running application must never stop receiving settings.
             catch (Exception e)
             {
                 SettingsLog.Interrupted(_log, _prefix, e.Message);
@@ -269,7 +277,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
     }
 
-    /// <summary>Takes over what changes, and says up to which revision. What waits already is taken over at once.</summary>
+    /// <summary>
+    /// Applies changes and yields each resulting revision. Changes that are already queued are applied as one batch.
+    /// </summary>
     private async IAsyncEnumerable<long> FollowFromAsync(long next)
     {
         IAsyncEnumerator<ConfigUpdate> updates = _client.Configuration
@@ -302,7 +312,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
     }
 
-    /// <returns>0: not yet.</returns>
+    /// <summary>Reloads all settings.</summary>
+    /// <returns>Their revision, or 0 if they cannot be used yet.</returns>
     private async Task<long> ReadAnewAsync()
     {
         long before = Revision;
@@ -314,7 +325,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         await _turn.WaitAsync(_stopping.Token).ConfigureAwait(false);
         try
         {
-            // Later ones were read meanwhile, for a release.
+            // A newer revision was read in the meantime for a rollout.
             if (_revision != before && _revision > snapshot.Revision)
                 return snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
@@ -334,7 +345,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return snapshot.Revision;
     }
 
-    /// <summary>Whether the application keeps the settings that it has; then it was said why.</summary>
+    /// <summary>
+    /// Returns true, and logs the reason, if the snapshot is from a different cluster and the application must keep its
+    /// current settings.
+    /// </summary>
     private bool IsOfAnother(ConfigSnapshot snapshot)
     {
         int missing = AnotherCluster.Lacks(_clusterId, _table.Entries, snapshot);
@@ -342,12 +356,13 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             return false;
         string restart = _options.CopyFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
         SettingsLog.AnotherCluster(_log, snapshot.ClusterId, _endpoints, missing, _prefix,
-            $"If it is the right one, import the settings there, or {restart}; otherwise start the former one ({_clusterId}) again.");
+            $"If this is the correct cluster, import the settings into it, or {restart}. Otherwise, restart the previous cluster ({_clusterId}).");
         return true;
     }
 
-    /// <param name="patience">For what broken settings were before.</param>
-    /// <returns>Whether that was told.</returns>
+    /// <summary>Loads a snapshot into the table.</summary>
+    /// <param name="patience">The timeout for reading the previous values of invalid settings.</param>
+    /// <returns>Whether those values could be read.</returns>
     private async Task<bool> TakeAsync(CoordinatorConfiguration configuration, ConfigSnapshot snapshot, TimeSpan patience)
     {
         _table.Replace(snapshot.Entries);
@@ -363,7 +378,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     private void Take(ConfigUpdate update)
     {
-        // Not what was read beside the watch already.
+        // Skip changes that were already loaded by a read outside the watch.
         foreach (ConfigChange change in update.Revision > _revision ? update.Changes : [])
         {
             if (change.Entry is { } entry)
@@ -382,8 +397,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         Renew(revision);
     }
 
-    /// <summary>Reads the settings that a release has come out on top of. Where nobody tells them, it doesn't count yet.</summary>
-    /// <returns>The revision that the table is of then.</returns>
+    /// <summary>
+    /// Reads the settings that a rollout is based on. If they cannot be read, the rollout does not take effect yet.
+    /// </summary>
+    /// <returns>The table's resulting revision.</returns>
     private async Task<long> CatchUpAsync(long revision)
     {
         try
@@ -394,7 +411,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             revision = snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
         }
-        // Whatever it is: what has changed so far has to be taken over.
+        // Catch every exception, because the changes received so far must still be applied.
         catch (Exception e)
         {
             if (!_stopping.IsCancellationRequested)
@@ -403,7 +420,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return revision;
     }
 
-    /// <summary>All at once: a reader has the old settings or the new ones.</summary>
+    /// <summary>Publishes the settings atomically, so that a reader sees either the old or the new settings.</summary>
     private void Renew(long revision)
     {
         Interlocked.Exchange(ref _revision, revision);

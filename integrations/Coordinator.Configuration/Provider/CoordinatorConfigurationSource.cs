@@ -4,13 +4,13 @@ using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Makes the provider, with a client as the sources before this one describe it.</summary>
+/// <summary>Creates the provider, with a client that the earlier configuration sources configure.</summary>
 internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorConfigurationOptions options) : IConfigurationSource
 {
     public IConfigurationProvider Build(IConfigurationBuilder builder)
     {
         CoordinatorClientOptions client = new();
-        // Whoever names a section means the cluster that is described there.
+        // A custom section name selects the cluster in that section instead of the application's own.
         OwnService? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection ? OwnService.Of(builder) : null;
         own?.Check();
         IReadOnlyList<string> problems = own is null ? ReadSection(builder, client) : [];
@@ -30,7 +30,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
 
     private IReadOnlyList<string> ReadSection(IConfigurationBuilder builder, CoordinatorClientOptions client)
     {
-        // A host's builder has its configuration already.
+        // A host's builder is already a readable configuration.
         if (builder is IConfiguration present)
             return OptionsBinder.BindClient(present.GetSection(options.ClientSection), client, present as IConfigurationRoot);
         ConfigurationBuilder earlier = new();
@@ -39,12 +39,12 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         List<(StreamConfigurationSource Source, byte[] Content)> streams = [];
         foreach (IConfigurationSource source in builder.Sources.TakeWhile(source => source != this))
         {
-            // Another one of these tells nothing about how to reach Coordinator, and would be read twice.
+            // Skip other Coordinator sources. They do not configure the connection and would be loaded twice.
             if (source is CoordinatorConfigurationSource)
                 continue;
             if (source is StreamConfigurationSource { Stream: not null } once)
                 streams.Add((once, Buffer(once)));
-            // Without disposing of it: the application goes on using what is chained.
+            // Wrap the chained configuration so that it is not disposed, because the application still uses it.
             earlier.Add(source is ChainedConfigurationSource { Configuration: { } chained }
                 ? new ChainedConfigurationSource { Configuration = chained }
                 : source);
@@ -56,7 +56,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         }
         finally
         {
-            // They have been read to their end, and the application's own configuration has yet to read them.
+            // Reset the consumed streams, because the application's configuration still has to read them.
             foreach ((StreamConfigurationSource source, byte[] content) in streams)
                 source.Stream = new MemoryStream(content);
         }

@@ -1,8 +1,9 @@
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// A flag of Microsoft.FeatureManagement is true or false, or has conditions below it, which would go on counting beside a
-/// plain value. So the value takes their place: whoever switches a feature off means it.
+/// Helpers for Microsoft.FeatureManagement flags, which are either true or false (a switch) or have conditions.
+/// Conditions would still apply alongside a switch, so a switch replaces them. Turning a feature off then always takes
+/// effect.
 /// </summary>
 internal static class FeatureFlag
 {
@@ -12,7 +13,10 @@ internal static class FeatureFlag
 
     public static string ConditionsOf(string flag) => SettingPath.Join(flag, Conditions);
 
-    /// <summary>"Flags:Beta" of "Flags:Beta:EnabledFor:0:Name"; null: the path is no part of a condition.</summary>
+    /// <summary>
+    /// Returns the flag that a condition belongs to ("Flags:Beta" for "Flags:Beta:EnabledFor:0:Name"), or null if the
+    /// path is not part of a condition.
+    /// </summary>
     public static string? FlagOf(string path)
     {
         string[] parts = SettingPath.Split(path);

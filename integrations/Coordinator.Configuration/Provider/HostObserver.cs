@@ -5,8 +5,8 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Finds the host that is built with a configuration, by the event with which .NET tells its tools of each host: a source of
-/// configuration has no other way to the application's services. Invariant: what fails here is no fault of the host, which is built all the same.
+/// Finds the host that is built with a configuration, using the diagnostic events that .NET raises for tools. A
+/// configuration source has no other access to the application's services. A failure here never fails the host's build.
 /// </summary>
 internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>, IDisposable
 {
@@ -14,7 +14,7 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
     private const string HostBuilding = "HostBuilding";
     private const string HostBuilt = "HostBuilt";
 
-    /// <summary>Of the host that is being built on this thread.</summary>
+    /// <summary>The services of the host that is being built on this thread.</summary>
     [ThreadStatic]
     private static IServiceCollection? s_services;
 
@@ -26,9 +26,12 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
     private readonly List<IDisposable> _subscriptions = [];
     private bool _isDisposed;
 
-    /// <param name="building">Called before the host is made, and may still add services.</param>
-    /// <param name="found">Called with all that is registered; null: an older kind of host, which has not told.</param>
-    /// <param name="failed">One of these has.</param>
+    /// <summary>Subscribes to the hosting events.</summary>
+    /// <param name="building">Called before the host is built. It can still add services.</param>
+    /// <param name="found">
+    /// Called with the built host and its registrations, which are null for older hosts that do not report them.
+    /// </param>
+    /// <param name="failed">Called if one of the other callbacks throws.</param>
     public HostObserver(
         IConfigurationProvider provider, Action<IServiceCollection> building, Action<IHost, IServiceCollection?> found, Action<Exception> failed)
     {
@@ -94,7 +97,7 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
         {
             look();
         }
-        // Whatever it is: it would end the application's Build().
+        // Catch every exception, because it would otherwise fail the application's Build().
         catch (Exception e)
         {
             _failed(e);
@@ -112,7 +115,7 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
         }
     }
 
-    // Also where the host's configuration holds the one that was built with the provider.
+    // Also search chained configurations, because the host's configuration may wrap the one that has this provider.
     private bool Uses(IConfiguration? configuration) => configuration is IConfigurationRoot root && root.Providers.Any(provider =>
         provider == _provider || (provider is ChainedConfigurationProvider chained && Uses(chained.Configuration)));
 }

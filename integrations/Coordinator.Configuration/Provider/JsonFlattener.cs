@@ -5,8 +5,8 @@ using Microsoft.Extensions.Configuration.Json;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The settings that a JSON value is made of: by .NET's own reader of appsettings.json, so that they are those that the same
-/// text would be there.
+/// Flattens a JSON value into settings with .NET's own appsettings.json reader, so that the result is the same as for
+/// that file.
 /// </summary>
 internal static class JsonFlattener
 {
@@ -16,13 +16,13 @@ internal static class JsonFlattener
         AllowTrailingCommas = true,
     };
 
-    /// <summary>By their whole paths.</summary>
-    /// <param name="lists">The paths of its lists, but for those within others.</param>
-    /// <exception cref="JsonException">It is no JSON.</exception>
-    /// <exception cref="FormatException">It names a setting twice.</exception>
+    /// <summary>Returns the settings by their full paths.</summary>
+    /// <param name="lists">The paths of the value's lists, excluding lists that are nested in other lists.</param>
+    /// <exception cref="JsonException">The value is not valid JSON.</exception>
+    /// <exception cref="FormatException">The value contains a duplicate name.</exception>
     public static IDictionary<string, string?> Flatten(string path, string json, out IReadOnlyList<string> lists)
     {
-        // By itself first: what is not closed must not be closed by what is put around it.
+        // Parse the value alone first, so that the wrapper cannot close an unterminated value.
         using (JsonDocument value = JsonDocument.Parse(json, AsInAppSettings))
             lists = [.. ListsIn(path, value.RootElement)];
         string document = $"{{{JsonSerializer.Serialize(path)}:{json}\n}}";

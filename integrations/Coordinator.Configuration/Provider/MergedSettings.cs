@@ -1,9 +1,8 @@
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The settings that keys make together, by their paths. Invariant: what takes the whole place of something leaves nothing of it
-/// behind, neither here nor in the sources before this one: the rest of a longer list, or the conditions of a flag that was
-/// switched.
+/// The settings that result from merging all keys, by path. A value that is replaced as a whole leaves nothing behind
+/// here or in earlier sources, such as the tail of a longer list or the conditions of a switched flag.
 /// </summary>
 internal sealed class MergedSettings() : Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase)
 {
@@ -15,7 +14,7 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
         foreach (string path in setting.Replaced)
         {
             _replaced.Add(path);
-            // Item by item the rest of a longer list would stay behind a shorter one.
+            // Remove the old children. Merging item by item would keep the tail of a longer list.
             if (!_sections.Contains(path))
                 continue;
             foreach (string part in Keys.Where(known => SettingPath.IsBelow(known, path)).ToList())
@@ -32,7 +31,9 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
     public bool IsSame(MergedSettings other) => Count == other.Count && _replaced.SetEquals(other._replaced)
         && this.All(setting => other.TryGetValue(setting.Key, out string? value) && value == setting.Value);
 
-    /// <summary>Whether sources before this one have no say in what is below the path.</summary>
+    /// <summary>
+    /// Returns whether the path is replaced as a whole, so that earlier sources are ignored below it.
+    /// </summary>
     public bool IsWhole(string? path)
     {
         while (path is not null && _replaced.Count > 0)

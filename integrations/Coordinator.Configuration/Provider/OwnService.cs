@@ -5,26 +5,28 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// A cluster that the application itself is a part of, in the place of one at an address. Its settings are read before the host is built;
-/// but it runs only with the host, and until then it tells what is stored.
+/// A cluster that is hosted in the application itself. Settings are needed before the host is built, but the cluster
+/// runs only with the host, so they are read from its stored state until then.
 /// </summary>
-/// <param name="Name">Where its settings are, for a person.</param>
-/// <param name="Check">Throws if it can't be read before the host is built.</param>
-/// <param name="OpenStored">Connects to what is stored, which can only be read.</param>
-/// <param name="Open">Connects to the cluster.</param>
-/// <param name="Running">Ends when it runs.</param>
+/// <param name="Name">A human-readable description of where the settings are stored.</param>
+/// <param name="Check">Throws if the settings cannot be read before the host is built.</param>
+/// <param name="OpenStored">Opens a read-only connection to the stored state.</param>
+/// <param name="Open">Opens a connection to the running cluster.</param>
+/// <param name="Running">Completes when the cluster is running.</param>
 internal sealed record OwnService(
     string Name, Action Check, Func<CancellationToken, Task<WebSocket>> OpenStored, Func<CancellationToken, Task<WebSocket>> Open, Task Running)
 {
-    /// <summary>A name for messages: no network leads there.</summary>
+    /// <summary>A placeholder address for messages. It is never connected to.</summary>
     public const string Endpoint = "http://this-instance";
 
     private static readonly ConditionalWeakTable<IConfigurationBuilder, OwnService> OfBuilders = [];
 
-    /// <summary>Null: the settings are of another cluster.</summary>
+    /// <summary>Returns the builder's in-application cluster, or null if it has none.</summary>
     public static OwnService? Of(IConfigurationBuilder builder) => OfBuilders.TryGetValue(builder, out OwnService? own) ? own : null;
 
-    /// <summary>For all settings that are added to the builder from here on.</summary>
+    /// <summary>
+    /// Makes this cluster the default for all Coordinator sources that are added to the builder later.
+    /// </summary>
     public void AddTo(IConfigurationBuilder builder) => OfBuilders.Add(builder, this);
 
     public static void Connect(CoordinatorClientOptions client, Func<CancellationToken, Task<WebSocket>> open)

@@ -6,15 +6,16 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The file with the latest settings. Invariant: at every moment it is whole, or missing; what is not exactly what was
-/// written, for this prefix, is refused as a whole.
+/// The local copy of the latest settings. The file is always either complete or missing. A file that was modified or
+/// belongs to another prefix is rejected entirely.
 /// </summary>
 internal sealed class SettingsCopy(string file, string prefix)
 {
     private const string Format = "coordinator-settings-1";
 
-    /// <exception cref="IOException">It can't be written.</exception>
-    /// <param name="releases">That are live for some instances: several may share the file, and each finds its own.</param>
+    /// <summary>Writes the file atomically.</summary>
+    /// <param name="releases">All active rollouts, because instances with different labels may share the file.</param>
+    /// <exception cref="IOException">The file cannot be written.</exception>
     public void Write(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> releases)
     {
         entries = [.. entries];
@@ -29,7 +30,7 @@ internal sealed class SettingsCopy(string file, string prefix)
             ReleasesSha256 = released is null ? null : Hash(released),
         });
         string path = Path.GetFullPath(file);
-        // In the same folder: only within a file system is a move one step.
+        // Use the same folder, because a move is atomic only within a file system.
         string next = $"{path}.{Guid.NewGuid():N}.tmp";
         try
         {
@@ -37,7 +38,7 @@ internal sealed class SettingsCopy(string file, string prefix)
             using (FileStream stream = new(next, Options()))
             {
                 stream.Write(text);
-                // Before the move: a machine that loses power must not find the new name with nothing in it.
+                // Flush before the move, so that a power failure cannot leave an empty file under the final name.
                 stream.Flush(flushToDisk: true);
             }
             File.Move(next, path, overwrite: true);
@@ -50,8 +51,9 @@ internal sealed class SettingsCopy(string file, string prefix)
         }
     }
 
-    /// <exception cref="IOException">There is none, or it can't be read.</exception>
-    /// <exception cref="InvalidDataException">It is damaged, or no copy of these settings; the message says which file.</exception>
+    /// <summary>Reads and verifies the file.</summary>
+    /// <exception cref="IOException">The file is missing or unreadable.</exception>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not a copy of these settings.</exception>
     public (ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases) Read()
     {
         string path = Path.GetFullPath(file);
@@ -66,16 +68,16 @@ internal sealed class SettingsCopy(string file, string prefix)
         }
         catch (JsonException e)
         {
-            throw new InvalidDataException($"{path} is damaged, or no copy of settings: {e.Message}", e);
+            throw new InvalidDataException($"{path} is corrupt or is not a settings copy: {e.Message}", e);
         }
         if (content?.Format != Format)
-            throw new InvalidDataException($"{path} is no copy of settings that this version has written.");
+            throw new InvalidDataException($"{path} is not a settings copy in a format that this version supports.");
         if (content.Prefix != prefix)
-            throw new InvalidDataException($"{path} is a copy of the settings below \"{content.Prefix}\", not of those below \"{prefix}\".");
+            throw new InvalidDataException($"{path} is a copy of the settings under \"{content.Prefix}\", but the prefix is \"{prefix}\".");
         if (content.Items is null || content.Sha256 != Hash(content with { Sha256 = "", Cluster = null, Created = null, Releases = null, ReleasesSha256 = null })
             || (content.Releases is { } released && content.ReleasesSha256 != Hash(released)))
         {
-            throw new InvalidDataException($"{path} is damaged: it is not what was written.");
+            throw new InvalidDataException($"{path} is corrupt: its checksum does not match.");
         }
         IEnumerable<ConfigEntry> entries = content.Items.Select((item, i) => new ConfigEntry
         {
@@ -98,7 +100,7 @@ internal sealed class SettingsCopy(string file, string prefix)
     private static FileStreamOptions Options()
     {
         FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        // Settings are secrets often enough.
+        // Settings often contain secrets.
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         return options;
@@ -106,7 +108,8 @@ internal sealed class SettingsCopy(string file, string prefix)
 
     private sealed record Content(string? Format, string? Prefix, long Revision, string? Sha256, IReadOnlyList<Item>? Items)
     {
-        // Not in the hash: programs of earlier versions may share the file, and don't know these.
+        // These properties are excluded from the hash, because earlier versions may share the file and do not know
+        // them.
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         [JsonPropertyOrder(-1)]
         public string? Cluster { get; init; }

@@ -2,68 +2,68 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Every message of the provider. Invariant: an event id keeps its meaning; 4300 to 4349 are the provider's.</summary>
+/// <summary>Log messages of the configuration provider, with stable event ids 4300 to 4349.</summary>
 internal static partial class SettingsLog
 {
     public const string Category = "Coordinator.Configuration";
 
-    [LoggerMessage(4300, LogLevel.Information, "{Count} settings below \"{Prefix}\" are read, of revision {Revision}")]
+    [LoggerMessage(4300, LogLevel.Information, "Loaded {Count} settings under \"{Prefix}\" at revision {Revision}")]
     public static partial void Read(ILogger log, int count, string prefix, long revision);
 
     [LoggerMessage(4301, LogLevel.Warning,
-        "The settings below \"{Prefix}\" are not read yet: the application starts without them. {Reason}")]
+        "The settings under \"{Prefix}\" could not be loaded yet. The application is starting without them. {Reason}")]
     public static partial void StartedWithout(ILogger log, string prefix, string reason);
 
     [LoggerMessage(4302, LogLevel.Warning,
-        "The settings below \"{Prefix}\" are not read yet: the application starts with those of revision {Revision}, from {File}. {Reason}")]
+        "The settings under \"{Prefix}\" could not be loaded yet. The application is starting with revision {Revision} from the local copy {File}. {Reason}")]
     public static partial void StartedFromCopy(ILogger log, string prefix, long revision, string file, string reason);
 
-    [LoggerMessage(4303, LogLevel.Information, "Revision {Revision} has changed settings below \"{Prefix}\": {Keys}")]
+    [LoggerMessage(4303, LogLevel.Information, "Revision {Revision} changed settings under \"{Prefix}\": {Keys}")]
     public static partial void Changed(ILogger log, long revision, string prefix, string keys);
 
-    [LoggerMessage(4304, LogLevel.Warning, "Changes of the settings below \"{Prefix}\" are asked for again. {Reason}")]
+    [LoggerMessage(4304, LogLevel.Warning, "Watching the settings under \"{Prefix}\" was interrupted and will be retried. {Reason}")]
     public static partial void Interrupted(ILogger log, string prefix, string reason);
 
     [LoggerMessage(4305, LogLevel.Warning,
-        "Another cluster ({ClusterId}) answers at {Endpoints}, which lacks {Count} settings below \"{Prefix}\": the application keeps those that it has, and hears of no changes. {Advice}")]
+        "A different cluster ({ClusterId}) is responding at {Endpoints}, and it lacks {Count} settings under \"{Prefix}\". The application keeps its current settings and receives no changes. {Advice}")]
     public static partial void AnotherCluster(ILogger log, string clusterId, string endpoints, int count, string prefix, string advice);
 
-    [LoggerMessage(4306, LogLevel.Warning, "There is no setting below \"{Prefix}\" at {Endpoints}. {Nearby}")]
+    [LoggerMessage(4306, LogLevel.Warning, "No settings were found under \"{Prefix}\" at {Endpoints}. {Nearby}")]
     public static partial void NothingFound(ILogger log, string prefix, string endpoints, string nearby);
 
-    [LoggerMessage(4310, LogLevel.Error, "The setting \"{Key}\" is left out, as of revision {Revision}. {Problem}")]
+    [LoggerMessage(4310, LogLevel.Error, "The setting \"{Key}\" is ignored because its value at revision {Revision} is invalid. {Problem}")]
     public static partial void ValueLeftOut(ILogger log, string key, long revision, string? problem);
 
     [LoggerMessage(4311, LogLevel.Error,
-        "The setting \"{Key}\" keeps its former value: that of revision {Revision} can't be used. {Problem}")]
+        "The setting \"{Key}\" keeps its previous value because its value at revision {Revision} is invalid. {Problem}")]
     public static partial void ValueRefused(ILogger log, string key, long revision, string? problem);
 
-    [LoggerMessage(4312, LogLevel.Warning, "The setting \"{Key}\" is taken as text. {Problem}")]
+    [LoggerMessage(4312, LogLevel.Warning, "The setting \"{Key}\" is read as plain text. {Problem}")]
     public static partial void TakenAsText(ILogger log, string key, string problem);
 
     [LoggerMessage(4313, LogLevel.Error,
-        "The setting \"{Key}\" has its value of revision {Former}: that of revision {Revision} can't be used")]
+        "The setting \"{Key}\" uses its value from revision {Former} because its value at revision {Revision} is invalid")]
     public static partial void FormerUsed(ILogger log, string key, long former, long revision);
 
-    [LoggerMessage(4320, LogLevel.Error, "The application has not taken over a change of its settings")]
+    [LoggerMessage(4320, LogLevel.Error, "A configuration change handler of the application threw an exception")]
     public static partial void ListenerFailed(ILogger log, Exception fault);
 
     [LoggerMessage(4321, LogLevel.Warning,
-        "The application has not taken over a change of its settings within {Seconds} s: until its handler ends, others hear of no change. What is read from the configuration itself is up to date")]
+        "A configuration change handler of the application has not completed within {Seconds} s. Other handlers are not notified until it does. Values read directly from the configuration are up to date")]
     public static partial void ListenerSlow(ILogger log, double seconds);
 
-    [LoggerMessage(4330, LogLevel.Warning, "No copy of the settings is kept. {Reason}")]
+    [LoggerMessage(4330, LogLevel.Warning, "Failed to write the local copy of the settings. {Reason}")]
     public static partial void CopyNotWritten(ILogger log, string reason);
 
-    [LoggerMessage(4340, LogLevel.Debug, "Releases of the settings below \"{Prefix}\" are not followed now. {Reason}")]
+    [LoggerMessage(4340, LogLevel.Debug, "Rollouts of the settings under \"{Prefix}\" cannot be read right now. {Reason}")]
     public static partial void ReleasesNotRead(ILogger log, string prefix, string reason);
 
-    [LoggerMessage(4341, LogLevel.Information, "The application runs with the release {Release} of settings below \"{Prefix}\", before others do")]
+    [LoggerMessage(4341, LogLevel.Information, "The application is using rollout {Release} of the settings under \"{Prefix}\" ahead of other instances")]
     public static partial void ReleaseTaken(ILogger log, string release, string prefix);
 
-    [LoggerMessage(4342, LogLevel.Warning, "The application does without the release {Release} of settings below \"{Prefix}\". {Problem}")]
+    [LoggerMessage(4342, LogLevel.Warning, "The application rejected rollout {Release} of the settings under \"{Prefix}\" and is running without it. {Problem}")]
     public static partial void ReleaseRefused(ILogger log, string release, string prefix, string problem);
 
-    [LoggerMessage(4343, LogLevel.Information, "The release {Release} of settings below \"{Prefix}\" was published or dropped: the application has the settings of all others")]
+    [LoggerMessage(4343, LogLevel.Information, "Rollout {Release} of the settings under \"{Prefix}\" was published or dropped. The application now has the same settings as all other instances")]
     public static partial void ReleaseEnded(ILogger log, string release, string prefix);
 }

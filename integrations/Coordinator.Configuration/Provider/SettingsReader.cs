@@ -3,31 +3,39 @@ using Coordinator.Client;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Reads all settings below a prefix for an application that waits to start.</summary>
+/// <summary>Reads all settings under a prefix during application startup.</summary>
 internal static class SettingsReader
 {
-    /// <summary>So many values of a key are looked at for one that can be used.</summary>
+    /// <summary>The maximum number of previous values of one key that are searched for a valid value.</summary>
     private const int FormerMax = 10;
 
-    /// <summary>Of all keys together.</summary>
+    /// <summary>The maximum number of such reads across all keys.</summary>
     private const int FormerReadsMax = 100;
 
-    /// <summary>Of the time; the rest is for asking a silo that reaches no quorum.</summary>
+    /// <summary>
+    /// The share of the startup timeout for the linearizable read. The rest is for reading from a server that has no
+    /// quorum.
+    /// </summary>
     private const double LinearizableShare = 0.8;
 
-    /// <summary>A little more, so that the client's own time-out, which says more, comes first.</summary>
+    /// <summary>
+    /// Slightly larger, so that the client's own timeout, which has a more informative message, expires first.
+    /// </summary>
     private const double LinearizableShareMax = 0.85;
 
-    /// <summary>Of the client that is to read within that time. It leaves a silo that says nothing after half of this.</summary>
+    /// <summary>
+    /// Returns the request timeout for the startup client. The client abandons an unresponsive server after half of
+    /// this time.
+    /// </summary>
     public static TimeSpan RequestTimeout(TimeSpan startTimeout) => startTimeout * LinearizableShare;
 
     /// <summary>
-    /// What was confirmed before the call, if there is a quorum: whoever puts a setting and then starts the application finds
-    /// it there. Without one, what any silo knows.
+    /// Reads the settings linearizably, so that an application sees every setting that was written before it started.
+    /// Without a quorum, it falls back to any server's local state.
     /// </summary>
-    /// <returns>With the reason why nobody has confirmed it; null: a quorum has.</returns>
-    /// <exception cref="TimeoutException">Nobody has answered in time.</exception>
-    /// <exception cref="CoordinatorException">The cluster refused.</exception>
+    /// <returns>The snapshot, and the error of the linearizable read if the fallback was used.</returns>
+    /// <exception cref="TimeoutException">No server responded in time.</exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the read.</exception>
     public static async Task<(ConfigSnapshot Snapshot, Exception? Unconfirmed)> ReadAsync(
         CoordinatorConfiguration configuration, string prefix, TimeSpan startTimeout, CancellationToken stopping)
     {
@@ -42,7 +50,7 @@ internal static class SettingsReader
             }
             catch (RevisionCompactedException) when (Stopwatch.GetElapsedTime(began) < startTimeout)
             {
-                // Between two pages of it: the next snapshot is of a later revision.
+                // The revision was compacted between two pages. Retry at a later revision.
                 continue;
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException
@@ -52,17 +60,20 @@ internal static class SettingsReader
                 if (await ReadKnownAsync(configuration, prefix, left, stopping).ConfigureAwait(false) is { } known)
                     return (known, e);
                 if (e is OperationCanceledException)
-                    throw new TimeoutException($"Nobody has told them within {startTimeout.TotalSeconds:0.#} s.", e);
+                    throw new TimeoutException($"No server returned the settings within {startTimeout.TotalSeconds:0.#} s.", e);
                 throw;
             }
         }
     }
 
     /// <summary>
-    /// Tells the table what its broken keys were before, each back to the value that decides; the latest mistakes first, as the
-    /// history of older ones may be forgotten. Asks for no quorum: what was, stays as it was.
+    /// Supplies the table with previous values of its invalid keys, going back until a valid value is found.
     /// </summary>
-    /// <returns>Whether all was told that is known; otherwise nobody has answered in time.</returns>
+    /// <remarks>
+    /// The most recently changed keys come first, because the history of older changes may be compacted. The reads need
+    /// no quorum, because history does not change.
+    /// </remarks>
+    /// <returns>False if the reads did not complete in time.</returns>
     public static async Task<bool> ReadFormerAsync(
         CoordinatorConfiguration configuration, SettingsTable table, TimeSpan timeout, CancellationToken stopping)
     {
@@ -74,7 +85,7 @@ internal static class SettingsReader
             try
             {
                 ConfigEntry? former = broken;
-                // The first version had none before it.
+                // Version 1 of a key has no previous value.
                 for (int back = 0; back < FormerMax && former is { Version: not 1, ModifyRevision: > 1 } && reads < FormerReadsMax; back++, reads++)
                 {
                     ReadOptions before = new() { Revision = former.ModifyRevision - 1, Consistency = ReadConsistency.Serializable };
@@ -85,7 +96,7 @@ internal static class SettingsReader
             }
             catch (RevisionCompactedException)
             {
-                // Of this key no more is known.
+                // This key's earlier history has been compacted.
                 continue;
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException
@@ -97,7 +108,7 @@ internal static class SettingsReader
         return true;
     }
 
-    /// <summary>Null: nobody answers.</summary>
+    /// <summary>Reads the settings without a quorum. Returns null if no server responds.</summary>
     private static async Task<ConfigSnapshot?> ReadKnownAsync(
         CoordinatorConfiguration configuration, string prefix, TimeSpan timeout, CancellationToken stopping)
     {

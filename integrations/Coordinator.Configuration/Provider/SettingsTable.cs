@@ -8,29 +8,31 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// All keys below a prefix, and the settings that they make together. Where two keys mean the same setting, the longer one
-/// counts; of two that are equally long, the one that was written last. Not thread-safe.
+/// All keys under a prefix, and the settings that they produce. If two keys define the same setting, the key with the
+/// deeper path wins. At equal depth, the key that was written last wins. This type is not thread-safe.
 /// </summary>
 internal sealed class SettingsTable(string prefix, ILogger log)
 {
-    /// <summary>"false" with a line end and a mark, in UTF-16.</summary>
+    /// <summary>The size of "false" in UTF-16, with a byte order mark and a line break.</summary>
     private const int SwitchBytesMax = 16;
 
     private readonly Dictionary<string, ConfigEntry> _entries = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Used> _used = new(StringComparer.Ordinal);
 
-    /// <summary>As they were stored; in the place of one whose value can't be used the former one that is.</summary>
+    /// <summary>The stored entries, with each invalid value replaced by the previous valid value.</summary>
     public IEnumerable<ConfigEntry> Entries => _entries.Values
         .Select(entry => _used.TryGetValue(entry.Key, out Used? used) ? used.Entry : entry)
         .OrderBy(entry => entry.Key, StringComparer.Ordinal);
 
-    /// <summary>Those whose value can't be used, though it was meant to be a document, and that have no former one.</summary>
+    /// <summary>
+    /// The entries that are invalid or look like malformed JSON, and that have no valid previous value.
+    /// </summary>
     public IReadOnlyList<ConfigEntry> Broken => [.. _entries.Values.Where(IsBroken)];
 
-    /// <summary>Whether something has changed since the settings were last merged.</summary>
+    /// <summary>Whether any entry has changed since the last merge.</summary>
     public bool IsChanged { get; private set; }
 
-    /// <summary>Takes these in the place of all that there were.</summary>
+    /// <summary>Replaces all entries.</summary>
     public void Replace(IReadOnlyCollection<ConfigEntry> entries)
     {
         HashSet<string> kept = [.. entries.Select(entry => entry.Key)];
@@ -41,14 +43,14 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         changed.ForEach(Put);
     }
 
-    /// <summary>A value that can't be read leaves the setting as it was before.</summary>
+    /// <summary>Adds or updates an entry. An invalid value leaves the setting unchanged.</summary>
     public void Put(ConfigEntry entry)
     {
         IsChanged = true;
         _entries[entry.Key] = entry;
         StoredSetting? setting = StoredSetting.Read(entry, SettingPath.Of(entry.Key, prefix), out string? problem);
         Used? former = _used.GetValueOrDefault(entry.Key);
-        // What begins as a document and is none may be text. Where there was a document, it is a slip.
+        // Malformed JSON may be intended as text. If the previous value was a JSON document, treat it as a mistake.
         if (setting is not null && (problem is null || former?.Setting.IsDocument != true))
         {
             _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
@@ -65,8 +67,10 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         }
     }
 
-    /// <summary>What a <see cref="Broken"/> key was before, the latest first: used as if it had been put then.</summary>
-    /// <returns>Whether it decides; otherwise the one before it may.</returns>
+    /// <summary>
+    /// Offers a previous value for a <see cref="Broken"/> key. Call this with the newest value first.
+    /// </summary>
+    /// <returns>True if the key is resolved, or false if the caller should offer the next older value.</returns>
     public bool PutFormer(ConfigEntry former)
     {
         if (!_entries.TryGetValue(former.Key, out ConfigEntry? entry) || !IsBroken(entry))
@@ -74,7 +78,7 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         if (StoredSetting.Read(former, SettingPath.Of(former.Key, prefix), out string? problem) is not { } setting)
             return false;
         bool isCertain = problem is null;
-        // Behind a document text that looks like one is a slip; behind other text it is meant.
+        // Malformed JSON that follows a valid document is a mistake. If it follows plain text, it is intended as text.
         if (!_used.ContainsKey(former.Key) || (isCertain && setting.IsDocument))
         {
             IsChanged = true;
@@ -91,14 +95,19 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         _used.Remove(key);
     }
 
-    /// <summary>So that of two that mean the same setting the later one counts. Releases are no settings, which only shows where all keys are asked for.</summary>
+    /// <summary>
+    /// Sorts entries by increasing precedence. Rollout records are skipped, which matters only for an empty prefix.
+    /// </summary>
     public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
         .Where(entry => !ReleaseNames.IsRelease(entry.Key))
         .OrderBy(entry => SettingPath.Depth(SettingPath.Of(entry.Key, prefix)))
         .ThenBy(entry => entry.ModifyRevision)
         .ThenBy(entry => entry.Key, StringComparer.Ordinal);
 
-    /// <summary>As <see cref="InOrder"/>, without the conditions of flags that were switched on or off after they were written.</summary>
+    /// <summary>
+    /// Like <see cref="InOrder"/>, but omits the conditions of flags that were switched on or off after the conditions
+    /// were written.
+    /// </summary>
     public static IEnumerable<ConfigEntry> InEffect(IEnumerable<ConfigEntry> entries, string prefix)
     {
         Dictionary<string, long> switches = new(StringComparer.OrdinalIgnoreCase);
@@ -115,11 +124,13 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         }
     }
 
-    /// <summary>Whether its value is plainly true or false.</summary>
+    /// <summary>Returns whether the entry's value is a plain true or false.</summary>
     public static bool IsSwitch(ConfigEntry entry) =>
         entry.Value.Length <= SwitchBytesMax && FeatureFlag.IsSwitch(TextDecoder.Decode(entry.Value.Span));
 
-    /// <summary>A new dictionary each time: readers may have the last one.</summary>
+    /// <summary>
+    /// Merges the entries into a new dictionary, because readers may still use the previous dictionary.
+    /// </summary>
     public MergedSettings Merge()
     {
         MergedSettings merged = new();
@@ -132,8 +143,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         return merged;
     }
 
-    /// <summary>The settings as they would be with these changes, which come after all others.</summary>
-    /// <param name="unreadable">What no application could read; null: all can be read.</param>
+    /// <summary>Returns the settings as they would be if these changes were written last.</summary>
+    /// <param name="unreadable">A description of the invalid values, or null if all are valid.</param>
     public MergedSettings MergeWith(IReadOnlyList<StoredChange> changes, out string? unreadable)
     {
         unreadable = null;
@@ -159,12 +170,13 @@ internal sealed class SettingsTable(string prefix, ILogger log)
 
     private bool IsBroken(ConfigEntry entry) => !_used.TryGetValue(entry.Key, out Used? used) || used.IsDoubtful;
 
-    // A cluster that was restored may have given the same revision to another value.
+    // A restored cluster may have assigned the same revision to a different value.
     private static bool IsSame(ConfigEntry known, ConfigEntry entry) =>
         known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType
         && known.Value.Span.SequenceEqual(entry.Value.Span);
 
-    /// <param name="Entry">That the setting was read from: the stored one, or one before it.</param>
-    /// <param name="IsDoubtful">It is text that looks like a document.</param>
+    /// <summary>The setting in use for a key.</summary>
+    /// <param name="Entry">The entry that the setting was read from, which is the current or a previous value.</param>
+    /// <param name="IsDoubtful">Whether the value is text that looks like malformed JSON.</param>
     private sealed record Used(ConfigEntry Entry, StoredSetting Setting, bool IsDoubtful);
 }

@@ -3,13 +3,15 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// How long an application's start still waits for a service that is away. Invariant: all its sources wait together: one that
-/// comes after others have waited in vain has only the rest of its time, also when .NET makes it anew because something was
-/// added to the configuration. Thread-safe.
+/// Tracks how long application startup can still wait for an unavailable service. This type is thread-safe.
 /// </summary>
+/// <remarks>
+/// All sources of one builder share the time, so a source gets only what earlier sources have not used. This also
+/// applies when .NET recreates a provider after another source is added.
+/// </remarks>
 internal sealed class StartPatience
 {
-    /// <summary>For a look whether the service is back.</summary>
+    /// <summary>The minimum wait, which is enough to check whether the service is available again.</summary>
     private static readonly TimeSpan LeftMin = TimeSpan.FromMilliseconds(100);
 
     private static readonly ConditionalWeakTable<IConfigurationBuilder, StartPatience> OfBuilders = [];
@@ -31,7 +33,10 @@ internal sealed class StartPatience
             _waited[endpoints] = _waited.GetValueOrDefault(endpoints) + time;
     }
 
-    /// <summary>The service has answered, or the application doesn't start: who tries again waits again.</summary>
+    /// <summary>
+    /// Resets the time after the service has responded or startup has failed, so that another attempt gets the full
+    /// timeout.
+    /// </summary>
     public void Renew(string endpoints)
     {
         lock (_gate)

@@ -3,22 +3,25 @@ using Coordinator.Client;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>A key, and the settings that its value is: one, or those of a JSON document.</summary>
-/// <param name="Path">Of the key.</param>
-/// <param name="Settings">By their whole paths.</param>
-/// <param name="Replaced">The paths that it takes the place of with all that is below them: those of its lists, and the conditions of flags.</param>
-/// <param name="IsDocument">The value is a JSON object or list.</param>
+/// <summary>The settings that one key's value produces: a single setting, or the settings of a JSON document.</summary>
+/// <param name="Path">The key's path.</param>
+/// <param name="Settings">The settings by full path.</param>
+/// <param name="Replaced">
+/// The paths whose children this value replaces: its lists and the conditions of its flags.
+/// </param>
+/// <param name="IsDocument">Whether the value is a JSON object or list.</param>
 internal sealed record StoredSetting(
     string Path, IReadOnlyCollection<KeyValuePair<string, string?>> Settings, IReadOnlyCollection<string> Replaced, bool IsDocument)
 {
-    /// <param name="problem">What is wrong with the value, for a person; null: nothing.</param>
-    /// <returns>Null: it is no setting.</returns>
+    /// <summary>Parses an entry.</summary>
+    /// <param name="problem">A description of what is wrong with the value, or null if it is valid.</param>
+    /// <returns>The settings, or null if the value is unusable.</returns>
     public static StoredSetting? Read(ConfigEntry entry, string path, out string? problem)
     {
         problem = null;
         if (TextDecoder.Decode(entry.Value.Span) is not { } text)
         {
-            problem = "Its value is no text, neither in UTF-8 nor in UTF-16.";
+            problem = "The value is not valid UTF-8 or UTF-16 text.";
             return null;
         }
         bool isDeclared = IsJson(entry.ContentType);
@@ -29,16 +32,19 @@ internal sealed record StoredSetting(
             IDictionary<string, string?> settings = JsonFlattener.Flatten(path, text, out IReadOnlyList<string> lists);
             return new StoredSetting(path, [.. settings], [.. lists, .. ConditionsBelow(settings)], MayBeJson(text));
         }
-        // The last one: a text in it is cut in the middle of a character, as in "\ud83d".
+        // InvalidOperationException means an incomplete surrogate pair, such as "\ud83d".
         catch (Exception e) when (e is JsonException or FormatException or InvalidOperationException)
         {
-            problem = $"Its value is no JSON for settings: {(e.InnerException ?? e).Message}";
-            // "{0} items" is text, too, unless somebody has said what it is.
+            problem = $"The value is not valid settings JSON: {(e.InnerException ?? e).Message}";
+            // A value such as "{0} items" is plain text, unless its content type declares it as JSON.
             return isDeclared ? null : OfText(path, text);
         }
     }
 
-    /// <summary>An object or a list, perhaps behind comments: what else could be JSON is the same as text.</summary>
+    /// <summary>
+    /// Returns whether the text starts like a JSON object or list, possibly after comments. Other JSON values are
+    /// treated as text.
+    /// </summary>
     public static bool MayBeJson(string text)
     {
         ReadOnlySpan<char> rest = text.AsSpan().TrimStart();
@@ -51,7 +57,7 @@ internal sealed record StoredSetting(
         return rest is ['{' or '[', ..];
     }
 
-    /// <summary>Whether it is still the same when it was stored as text and read.</summary>
+    /// <summary>Returns whether the text is read back unchanged if it is stored as plain text.</summary>
     public static bool IsPlain(string text) =>
         !MayBeJson(text) && TextDecoder.WithoutLineEnd(text).Length == text.Length && !text.Contains('\0') && !text.StartsWith('\uFEFF');
 

@@ -1,11 +1,16 @@
 namespace Coordinator.Configuration;
 
-/// <summary>How settings are released.</summary>
+/// <summary>Options that control a rollout of settings.</summary>
 public sealed record ReleaseOptions
 {
-    /// <summary>Nobody is asked before: for settings of an application that doesn't run yet, or of instances that read keys by themselves.</summary>
+    /// <summary>Gets a value indicating whether validation by the application's instances is skipped.</summary>
+    /// <remarks>
+    /// Use this option for an application that is not running yet, or whose instances read keys directly.
+    /// </remarks>
+    /// <value>The default is <see langword="false"/>.</value>
     public bool WithoutCheck { get; init; }
 
-    /// <summary>How long to wait until all instances have checked the settings.</summary>
+    /// <summary>Gets the maximum time to wait for all instances to validate the settings.</summary>
+    /// <value>The default is 20 seconds.</value>
     public TimeSpan CheckTimeout { get; init; } = TimeSpan.FromSeconds(20);
 }

@@ -1,16 +1,23 @@
 namespace Coordinator.Configuration;
 
-/// <summary>Instances of an application that have the same settings.</summary>
-/// <param name="Names">Of the first few, such as "web-3/812".</param>
-/// <param name="Prefix">Whose settings they follow.</param>
-/// <param name="Revision">The last change that they have taken over.</param>
+/// <summary>A set of application instances that have the same settings.</summary>
+/// <param name="Count">The number of instances.</param>
+/// <param name="Names">The names of the first few instances, such as "web-3/812".</param>
+/// <param name="Prefix">The prefix of the settings that the instances use.</param>
+/// <param name="Revision">The last revision that the instances have applied.</param>
 public sealed record SettingsInstances(int Count, IReadOnlyList<string> Names, string Prefix, long Revision)
 {
+    /// <summary>Gets the labels of the instances, which rollouts can target.</summary>
     public IReadOnlyList<string> Labels { get; init; } = [];
 
-    /// <summary>The ids of releases that are live for them, and not for all.</summary>
+    /// <summary>
+    /// Gets the ids of the rollouts that these instances use and that are not yet published to all instances.
+    /// </summary>
     public IReadOnlyList<string> Releases { get; init; } = [];
 
-    /// <summary>Why they do without a release that is live for their label; null: they don't.</summary>
+    /// <summary>
+    /// Gets the reason why the instances rejected a rollout that targets their label, or <see langword="null"/> if they
+    /// rejected none.
+    /// </summary>
     public string? Problem { get; init; }
 }

@@ -3,9 +3,10 @@ using Coordinator.Client.Releases;
 
 namespace Coordinator.Configuration;
 
-/// <summary>
-/// Changed settings that become live together. Whoever may write them may publish or drop them, from any program, and each step may be repeated: it is done once.
-/// </summary>
+/// <summary>A rollout, which is a set of settings changes that take effect together.</summary>
+/// <remarks>
+/// Any client that is allowed to write the settings can publish or drop the rollout. Both operations are idempotent.
+/// </remarks>
 public sealed class SettingsRelease
 {
     private readonly ReleaseFlow _flow;
@@ -15,50 +16,74 @@ public sealed class SettingsRelease
 
     internal SettingsRelease(ReleaseFlow flow, StoredRelease release) => (_flow, _release) = (flow, release);
 
+    /// <summary>Gets the unique id of the rollout.</summary>
     public string Id => _release.Id;
 
+    /// <summary>Gets the key prefix of the settings that the rollout changes.</summary>
     public string Prefix => _release.Prefix;
 
-    /// <summary>The label of the instances that have it before others; null: it was published at once.</summary>
+    /// <summary>
+    /// Gets the label of the instances that receive the rollout first, or <see langword="null"/> if it was published to
+    /// all instances immediately.
+    /// </summary>
     public string? First => _release.First;
 
-    /// <summary>Who has released it: the name of a client, or of whoever has asked over HTTP.</summary>
+    /// <summary>Gets the name of the client or HTTP caller that started the rollout.</summary>
     public string By => _release.By;
 
+    /// <summary>Gets the time at which the rollout was started.</summary>
     public DateTimeOffset At => _release.At;
 
-    /// <summary>The keys that it changes; none: the settings were so already, and there is nothing to publish or to drop.</summary>
+    /// <summary>
+    /// Gets the keys that the rollout changes. The list is empty if the settings already had the new values, in which
+    /// case there is nothing to publish or drop.
+    /// </summary>
     public IReadOnlyList<string> Keys => [.. _release.Changes.Select(change => change.Key)];
 
-    /// <summary>Live for all, as far as this object has heard.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the rollout was published to all instances, as of this object's last update.
+    /// </summary>
     public bool IsPublished => _release.State == ReleaseState.Published;
 
-    /// <inheritdoc cref="IsPublished"/>
+    /// <summary>Gets a value indicating whether the rollout was dropped, as of this object's last update.</summary>
     public bool IsDropped => _release.State == ReleaseState.Dropped;
 
-    /// <summary>Why it was dropped; null: it was not.</summary>
+    /// <summary>Gets the reason why the rollout was dropped, or <see langword="null"/> if it was not dropped.</summary>
     public string? Reason => _release.Reason;
 
-    /// <summary>
-    /// Waits until all instances that are to have it run with it, and have been well for five seconds: those with the label, of which there has to be one; or, once it is published, all that run.
-    /// </summary>
-    /// <exception cref="CoordinatorException">With the code ReleaseRefused: it was dropped, and the message says why.</exception>
+    /// <summary>Waits until all targeted instances use the rollout and have been healthy for five seconds.</summary>
+    /// <remarks>
+    /// Before publication, the targets are the instances with the rollout's label, and at least one must exist. After
+    /// publication, they are all running instances.
+    /// </remarks>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A task that completes when the rollout has been adopted.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The rollout was dropped. The code is <c>ReleaseRefused</c>, and the message contains the reason.
+    /// </exception>
     public Task WaitUntilAdoptedAsync(CancellationToken cancellationToken = default) =>
         IsEmpty ? Task.CompletedTask : _flow.WaitUntilAdoptedAsync(_release.Prefix, _release.Id, cancellationToken);
 
-    /// <summary>Makes it live for all, by one transaction.</summary>
-    /// <exception cref="ConditionFailedException">Somebody has changed one of the settings since, and would be overwritten. Nothing was changed.</exception>
-    /// <exception cref="CoordinatorException">It was dropped before, or a later release has taken its place.</exception>
+    /// <summary>Publishes the rollout to all instances in one transaction.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A task that completes when the rollout has been published.</returns>
+    /// <exception cref="ConditionFailedException">
+    /// One of the settings has changed since the rollout started and would be overwritten. Nothing was changed.
+    /// </exception>
+    /// <exception cref="CoordinatorException">The rollout was dropped, or a later rollout has replaced it.</exception>
     public async Task PublishAsync(CancellationToken cancellationToken = default)
     {
         if (!IsEmpty)
             _release = await _flow.PublishAsync(_release.Prefix, _release.Id, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Takes it back. Also what is live for all becomes what it was before, however long ago that is, but for what somebody else has changed since.
-    /// </summary>
-    /// <returns>The keys that were left alone, as somebody has changed them since.</returns>
+    /// <summary>Drops the rollout and reverts its changes.</summary>
+    /// <remarks>
+    /// A published rollout is reverted too, regardless of its age. Keys that have changed since the rollout are not
+    /// reverted.
+    /// </remarks>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The keys that were not reverted because they have changed since the rollout.</returns>
     public async Task<IReadOnlyList<string>> DropAsync(CancellationToken cancellationToken = default)
     {
         if (IsEmpty)

@@ -4,24 +4,42 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Configuration;
 
-/// <summary>Settings that are checked by those who run with them, before they are live.</summary>
+/// <summary>
+/// Provides extension methods for rollouts, which change settings only after the application's instances have validated
+/// them.
+/// </summary>
 public static class SettingsReleaseExtensions
 {
     /// <summary>
-    /// Changes settings below a prefix once all instances that follow them have found that they could run with them: they bind and validate their options,
-    /// and go on with the settings that they have. Then it is live everywhere, all of it at once; or for the instances with a label first. Settings that are not among the
-    /// changes stay.
+    /// Rolls out changes to the settings under a prefix after all instances that use those settings have validated
+    /// them.
     /// </summary>
-    /// <param name="prefix">As in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.</param>
-    /// <param name="first">
-    /// One of the <see cref="CoordinatorClientOptions.Labels"/> of instances. They have the settings until the release is published to all, or dropped. It is dropped by itself when
-    /// they do one of them no good. Null: it is published at once.
+    /// <remarks>
+    /// Each instance binds and validates its options with the new values while it keeps running with its current
+    /// settings. The changes then take effect atomically, either for all instances or first for the instances with a
+    /// label. Other settings are not changed.
+    /// </remarks>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">
+    /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
     /// </param>
-    /// <exception cref="ReleaseRefusedException">An instance can't run with them. Nothing was changed.</exception>
-    /// <exception cref="CoordinatorException">
-    /// With the code ReleaseNotChecked: nobody is there to check them, or not all have answered. ReleaseInProgress: another release is out for some instances. Nothing was changed.
+    /// <param name="changes">The settings to change.</param>
+    /// <param name="first">
+    /// One of the instances' <see cref="CoordinatorClientOptions.Labels"/>, or <see langword="null"/> to publish
+    /// immediately. Only instances with this label use the changes until the rollout is published or dropped. The
+    /// rollout is dropped automatically if one of them cannot run with it.
+    /// </param>
+    /// <param name="options">The rollout options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The rollout.</returns>
+    /// <exception cref="ReleaseRefusedException">
+    /// An instance cannot run with the changes. Nothing was changed.
     /// </exception>
-    /// <exception cref="ArgumentException">A setting can't be stored.</exception>
+    /// <exception cref="CoordinatorException">
+    /// The code is <c>ReleaseNotChecked</c> if no instance is running or not all instances responded, or
+    /// <c>ReleaseInProgress</c> if another rollout is active for some instances. Nothing was changed.
+    /// </exception>
+    /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
     public static async Task<SettingsRelease> ReleaseAsync(
         this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, string? first = null, ReleaseOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -41,7 +59,11 @@ public static class SettingsReleaseExtensions
         return new SettingsRelease(flow, release);
     }
 
-    /// <summary>The latest release of the settings below a prefix, whatever has become of it; null: there is none.</summary>
+    /// <summary>Finds the latest rollout of the settings under a prefix, regardless of its state.</summary>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">The key prefix of the settings.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The rollout, or <see langword="null"/> if there is none.</returns>
     public static async Task<SettingsRelease?> FindReleaseAsync(
         this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default)
     {
@@ -50,7 +72,11 @@ public static class SettingsReleaseExtensions
         return await flow.FindAsync(SettingPath.ToPrefix(prefix), cancellationToken).ConfigureAwait(false) is { } found ? new SettingsRelease(flow, found.Release) : null;
     }
 
-    /// <summary>The latest release of each prefix that begins so.</summary>
+    /// <summary>Lists the latest rollout of each prefix that begins with the given prefix.</summary>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">The key prefix. The default is an empty string, which matches all prefixes.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The rollouts.</returns>
     public static async Task<IReadOnlyList<SettingsRelease>> ListReleasesAsync(
         this CoordinatorConfiguration configuration, string prefix = "", CancellationToken cancellationToken = default)
     {
@@ -59,10 +85,14 @@ public static class SettingsReleaseExtensions
         return [.. (await flow.ListAsync(SettingPath.ToPrefix(prefix), cancellationToken).ConfigureAwait(false)).Select(release => new SettingsRelease(flow, release))];
     }
 
-    /// <summary>
-    /// The instances that run now and follow settings below the prefix, as they have last reported: those that say the same are one item. The servers keep this in memory; just after one of
-    /// them has failed it may lack some.
-    /// </summary>
+    /// <summary>Lists the running instances that use settings under a prefix, based on their latest reports.</summary>
+    /// <remarks>
+    /// The servers keep the reports in memory, so the result can be incomplete shortly after a server fails.
+    /// </remarks>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">The key prefix of the settings.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>One item for each set of instances that report the same state.</returns>
     public static async Task<IReadOnlyList<SettingsInstances>> FindInstancesAsync(
         this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default)
     {

@@ -5,7 +5,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>"access": the policy as a whole, as a file that is read, changed and put back.</summary>
+/// <summary>The "access" command, which reads and replaces the whole access policy as a file.</summary>
 internal static class AccessCommands
 {
     private const string Path = "/v1/access";
@@ -14,11 +14,11 @@ internal static class AccessCommands
 
     private static readonly JsonDocumentOptions AsPeopleWriteIt = new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
 
-    public static Command Build() => new("access", "The policy that says who may do what.") { Get(), Put(), Me() };
+    public static Command Build() => new("access", "Manages the access policy.") { Get(), Put(), Me() };
 
     private static Command Get()
     {
-        Command get = new("get", "Writes the policy, as put takes it.");
+        Command get = new("get", "Prints the policy in the format that put accepts.");
         get.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
@@ -31,14 +31,14 @@ internal static class AccessCommands
 
     private static Command Put()
     {
-        Argument<string> file = new("file") { Description = "JSON; - is the standard input. With the \"version\" that get shows, it is refused if somebody was quicker." };
+        Argument<string> file = new("file") { Description = "A JSON file, or - for standard input. If it contains the \"version\" from get, the command fails if the policy has changed since." };
         Command put = new("put", "Replaces the whole policy.") { file };
         put.SetAction(async (parsed, cancelled) =>
         {
             string path = parsed.GetRequiredValue(file);
             byte[] content = await InputText.ReadAsync(path, cancelled);
             string text = TextDecoder.Decode(content)
-                ?? throw new FormatException($"{path} is no text in UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}): save it in one of these.");
+                ?? throw new FormatException($"{path} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
             JsonNode? policy;
             try
             {
@@ -46,16 +46,16 @@ internal static class AccessCommands
             }
             catch (JsonException e)
             {
-                throw new FormatException($"{path} is no JSON: {e.Message}", e);
+                throw new FormatException($"{path} is not valid JSON: {e.Message}", e);
             }
             using SiloApi api = Connection.OpenHttp(parsed);
             JsonObject answer = await api.AskAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
-            // As the silo reads it: left out is true.
+            // The server treats a missing "enabled" as true.
             bool isEnabled = policy?["enabled"]?.GetValue<bool>() ?? true;
             answer["enabled"] = isEnabled;
             Console.WriteLine(Output.IsJson(parsed) ? answer.ToJsonString() : $"version {answer["version"]}");
             if (!isEnabled)
-                await Console.Error.WriteLineAsync("coordctl: the policy is kept, but not enforced until it has \"enabled\": true.");
+                await Console.Error.WriteLineAsync("coordctl: the policy was stored but is not enforced until it has \"enabled\": true.");
             return ExitCode.Done;
         });
         return put;
@@ -63,7 +63,7 @@ internal static class AccessCommands
 
     private static Command Me()
     {
-        Command me = new("me", "Who you are to the silo, and what you may do.");
+        Command me = new("me", "Shows your identity and permissions.");
         me.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
@@ -76,13 +76,13 @@ internal static class AccessCommands
             string name = caller["identity"]!.ToString();
             string groups = Output.ListOf(caller["groups"]);
             Console.WriteLine(Output.Printable(
-                (name.Length > 0 ? name : "nobody that the silo knows") + (groups.Length > 0 ? $", in {groups}" : "")
-                + (caller["operator"]!.GetValue<bool>() ? ", who may do everything" : "")));
+                (name.Length > 0 ? name : "anonymous") + (groups.Length > 0 ? $", member of {groups}" : "")
+                + (caller["operator"]!.GetValue<bool>() ? ", with all permissions" : "")));
             Console.WriteLine(caller["enabled"]?.GetValue<bool>() switch
             {
-                true => "rights are enforced",
-                false => "rights are not enforced",
-                null => "the silo can't find out now whether rights are enforced",
+                true => "permissions are enforced",
+                false => "permissions are not enforced",
+                null => "the server cannot determine right now whether permissions are enforced",
             });
             if (caller["grants"] is JsonArray grants)
             {
@@ -94,7 +94,10 @@ internal static class AccessCommands
         return me;
     }
 
-    /// <summary>Where the caller may do anything at all, the wider prefixes first; "" is everywhere.</summary>
+    /// <summary>
+    /// Returns the prefixes for which the caller has any permission, wider prefixes first. An empty string stands for
+    /// all names.
+    /// </summary>
     public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CancellationToken cancelled)
     {
         using SiloApi api = Connection.OpenHttp(parsed);
@@ -105,7 +108,7 @@ internal static class AccessCommands
         }
         catch (CoordinatorException e) when (e.Code == ErrorCodes.UnknownPath)
         {
-            // A silo of the first release knows no rights.
+            // A server of the first release has no access control.
             return [""];
         }
         return caller["grants"] is { } grants && !caller["operator"]!.GetValue<bool>()

@@ -5,16 +5,16 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>"audit": who has changed what, and whom a silo has refused.</summary>
+/// <summary>The "audit" command, which lists audited changes or the requests that a server rejected.</summary>
 internal static class AuditCommand
 {
     public static Command Build()
     {
-        Option<long> after = new("--after") { Description = "Only what came after this number.", HelpName = "number" };
-        Option<bool> refusals = new("--refusals") { Description = "Instead, whom the silo that is asked has refused since its start." };
-        Option<ReadTime?> since = TimeOptions.Make("--since", "Only what was changed from then on."), until = TimeOptions.Make("--until", "Only what was changed until then.");
-        Option<string> prefix = new("--prefix") { Description = "Only of names that begin with it.", DefaultValueFactory = _ => "", HelpName = "text" };
-        Command audit = new("audit", "Who has changed what, and when; the oldest first.") { ClusterCommands.Group, after, since, until, prefix, refusals };
+        Option<long> after = new("--after") { Description = "Shows only records after this number.", HelpName = "number" };
+        Option<bool> refusals = new("--refusals") { Description = "Lists the requests that the contacted server has rejected since it started, instead of changes." };
+        Option<ReadTime?> since = TimeOptions.Make("--since", "Shows only changes made at or after this time."), until = TimeOptions.Make("--until", "Shows only changes made up to this time.");
+        Option<string> prefix = new("--prefix") { Description = "Shows only names that begin with this text.", DefaultValueFactory = _ => "", HelpName = "text" };
+        Command audit = new("audit", "Lists who changed what and when, oldest first.") { ClusterCommands.Group, after, since, until, prefix, refusals };
         audit.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);

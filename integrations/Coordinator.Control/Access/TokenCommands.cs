@@ -4,16 +4,16 @@ using System.Text.Json.Nodes;
 
 namespace Coordinator.Control;
 
-/// <summary>"token": makes, lists and ends access tokens.</summary>
+/// <summary>The "token" command, which creates, lists and revokes access tokens.</summary>
 internal static class TokenCommands
 {
     private const string Path = "/v1/access/tokens";
 
-    public static Command Build() => new("token", "Access tokens: who calls shows one.") { List(), Create(), End() };
+    public static Command Build() => new("token", "Manages the access tokens that callers authenticate with.") { List(), Create(), End() };
 
     private static Command List()
     {
-        Command list = new("ls", "All tokens that are good; not the tokens themselves, which the cluster doesn't know.");
+        Command list = new("ls", "Lists the valid tokens. The token values are not shown, because the cluster does not store them.");
         list.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
@@ -35,11 +35,11 @@ internal static class TokenCommands
 
     private static Command Create()
     {
-        Argument<string> identity = new("identity") { Description = "Whom it names, such as shop-api." };
-        Option<string[]> groups = new("--member-of") { Description = "Groups of the policy that they are in.", HelpName = "group", AllowMultipleArgumentsPerToken = true };
-        Option<TimeSpan?> expires = Durations.Option("--expires", "When it ends by itself; by default never.", "90d or 12h");
-        Option<string?> note = new("--note") { Description = "Shown in the list.", HelpName = "text" };
-        Command create = new("create", "Makes a token, and writes it: this is the only time that it can be seen.") { identity, groups, expires, note };
+        Argument<string> identity = new("identity") { Description = "The identity that the token represents, such as shop-api." };
+        Option<string[]> groups = new("--member-of") { Description = "The policy groups that the identity belongs to.", HelpName = "group", AllowMultipleArgumentsPerToken = true };
+        Option<TimeSpan?> expires = Durations.Option("--expires", "The token's lifetime. By default, it never expires.", "90d or 12h");
+        Option<string?> note = new("--note") { Description = "A note that ls displays.", HelpName = "text" };
+        Command create = new("create", "Creates a token and prints it. The token cannot be displayed again.") { identity, groups, expires, note };
         create.SetAction(async (parsed, cancelled) =>
         {
             JsonObject body = new()
@@ -56,7 +56,7 @@ internal static class TokenCommands
                 Console.WriteLine(made.ToJsonString());
                 return ExitCode.Done;
             }
-            await Console.Error.WriteLineAsync($"Token {made["tokenId"]} of {parsed.GetValue(identity)}{(TimeText.OfJson(made["expiresAt"]) is { Length: > 0 } end ? $", until {end}" : "")}:");
+            await Console.Error.WriteLineAsync($"Token {made["tokenId"]} for {parsed.GetValue(identity)}{(TimeText.OfJson(made["expiresAt"]) is { Length: > 0 } end ? $", valid until {end}" : "")}:");
             Console.WriteLine(made["token"]);
             return ExitCode.Done;
         });
@@ -65,8 +65,8 @@ internal static class TokenCommands
 
     private static Command End()
     {
-        Argument<long> id = new("id") { Description = "As ls shows it." };
-        Command end = new("end", "Ends a token: within five seconds it opens nothing more.") { id };
+        Argument<long> id = new("id") { Description = "The token id, as shown by ls." };
+        Command end = new("end", "Revokes a token. It stops working within five seconds.") { id };
         end.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);

@@ -5,10 +5,11 @@ using Coordinator.Installation.Operator;
 
 namespace Coordinator.Control;
 
-/// <summary>
-/// "bench": how fast the cluster is for a few clients on this machine. Invariants: it touches nothing but names of its own, whose keys
-/// end with its sessions, however it ends; and it makes few enough revisions that others keep their history.
-/// </summary>
+/// <summary>The "bench" command, which measures the cluster's performance from a few clients on this machine.</summary>
+/// <remarks>
+/// It uses only its own names, and its keys are bound to its sessions, so they are removed however it exits. It creates
+/// few enough revisions to preserve other users' history.
+/// </remarks>
 internal static class BenchCommand
 {
     private const int ClientsMax = 100;
@@ -16,18 +17,20 @@ internal static class BenchCommand
     private const int KeysOfClient = 10;
     private const int ValueBytes = 100;
 
-    /// <summary>A cluster keeps the last 100,000 revisions, everybody's together.</summary>
+    /// <summary>
+    /// Limits the puts, because a cluster retains only the last 100,000 revisions of all users together.
+    /// </summary>
     private const int PutsMax = 10_000;
 
-    /// <summary>The first requests pay for connections and for compiling.</summary>
+    /// <summary>The first requests include connection setup and JIT compilation.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.5);
 
     public static Command Build()
     {
-        Option<int> clients = new("--clients") { Description = $"How many at once, 1 to {ClientsMax}.", HelpName = "number", DefaultValueFactory = _ => 8 };
-        Option<int> seconds = new("--seconds") { Description = $"How long for each kind of operation, 1 to {SecondsMax}.", HelpName = "number", DefaultValueFactory = _ => 3 };
-        Option<bool> yes = new("--yes", "-y") { Description = "Don't ask, even if others use the cluster." };
-        Command bench = new("bench", "Measures locks, puts and gets, with names of its own that it removes. Others who use the cluster feel it.") { clients, seconds, yes };
+        Option<int> clients = new("--clients") { Description = $"The number of concurrent clients, 1 to {ClientsMax}.", HelpName = "number", DefaultValueFactory = _ => 8 };
+        Option<int> seconds = new("--seconds") { Description = $"The duration of each benchmark in seconds, 1 to {SecondsMax}.", HelpName = "number", DefaultValueFactory = _ => 3 };
+        Option<bool> yes = new("--yes", "-y") { Description = "Skips the confirmation, even if the cluster is in use." };
+        Command bench = new("bench", "Benchmarks locks, puts and gets, using temporary names. The load affects other users of the cluster.") { clients, seconds, yes };
         bench.SetAction(async (parsed, cancelled) =>
         {
             int count = InRange("--clients", parsed.GetValue(clients), ClientsMax);
@@ -40,16 +43,17 @@ internal static class BenchCommand
             else
                 Write(figures);
             foreach (BenchFigures failed in figures.Where(one => one.Failure is not null))
-                await Console.Error.WriteLineAsync($"coordctl: {failed.Failed} of {failed.Operation} failed, such as: {failed.Failure}");
+                await Console.Error.WriteLineAsync($"coordctl: {failed.Failed} {failed.Operation} operations failed, for example: {failed.Failure}");
             return figures.TrueForAll(one => one.Done > 0) ? ExitCode.Done : ExitCode.No;
         });
         return bench;
     }
 
-    /// <param name="duration">Of each kind of operation.</param>
+    /// <summary>Runs the benchmarks.</summary>
+    /// <param name="duration">The duration of each benchmark.</param>
     public static async Task<List<BenchFigures>> MeasureAsync(Func<CoordinatorClient> open, int count, TimeSpan duration, CancellationToken cancelled)
     {
-        // One name space, so that in a cluster of several groups it measures one.
+        // Use one namespace, so that only one group is measured in a cluster with several groups.
         string prefix = $"coordctl-bench-{Guid.NewGuid():N}/";
         byte[] value = new byte[ValueBytes];
         PutOptions bound = new() { BindToSession = true };
@@ -76,13 +80,15 @@ internal static class BenchCommand
         }
         finally
         {
-            // Their sessions end with them, and the keys with those.
+            // Disposing the clients closes their sessions, which deletes the keys.
             await Task.WhenAll(clients.Select(client => client.DisposeAsync().AsTask()));
         }
         return figures;
     }
 
-    /// <summary>Whoever holds something or has a session here would be slowed down.</summary>
+    /// <summary>
+    /// Asks for confirmation if other clients have sessions, because the benchmark would slow them down.
+    /// </summary>
     private static async Task<bool> IsWelcomeAsync(ParseResult parsed, CancellationToken cancelled)
     {
         string others;
@@ -93,21 +99,21 @@ internal static class BenchCommand
                 int sessions = await client.Sessions.ListAsync(cancelled).Take(1000).CountAsync(cancelled);
                 if (sessions == 0)
                     return true;
-                others = sessions == 1 ? "Somebody else uses this cluster" : $"{(sessions == 1000 ? "1000 or more" : sessions)} others use this cluster";
+                others = sessions == 1 ? "Another client is using this cluster" : $"{(sessions == 1000 ? "1000 or more" : sessions)} other clients are using this cluster";
             }
             catch (CoordinatorException e) when (e.Code == ErrorCodes.PermissionDenied)
             {
-                others = "Others may use this cluster (you may not see its sessions)";
+                others = "Other clients may be using this cluster (you are not allowed to list its sessions)";
             }
         }
         if (Console.IsInputRedirected)
-            throw new ArgumentException($"{others}, and would be slowed down. If that is all right, say --yes.");
-        await Console.Error.WriteAsync($"{others}, and will be slowed down. Go on? [y/N] ");
+            throw new ArgumentException($"{others} and would be slowed down. To run the benchmark anyway, use --yes.");
+        await Console.Error.WriteAsync($"{others} and will be slowed down. Continue? [y/N] ");
         return (await StandardInput.ReadLineAsync(cancelled))?.Trim().ToUpperInvariant() is "Y" or "YES";
     }
 
     private static void Write(List<BenchFigures> figures) => Output.WriteTable(
-        ["", "a second", "p50 ms", "p99 ms", "max ms", "done", "failed"], figures.Select(one => (IReadOnlyList<string>)
+        ["", "ops/s", "p50 ms", "p99 ms", "max ms", "done", "failed"], figures.Select(one => (IReadOnlyList<string>)
         [
             one.Operation, Number(one.PerSecond, "#,0"), Number(one.P50Ms, "0.0"), Number(one.P99Ms, "0.0"), Number(one.MaxMs, "0.0"), Number(one.Done, "#,0"),
             Number(one.Failed, "#,0"),
@@ -116,5 +122,5 @@ internal static class BenchCommand
     private static string Number(double number, string format) => number.ToString(format, CultureInfo.InvariantCulture);
 
     private static int InRange(string option, int number, int max) =>
-        number >= 1 && number <= max ? number : throw new ArgumentException($"{option} is {number}: allowed is 1 to {max}.");
+        number >= 1 && number <= max ? number : throw new ArgumentException($"{option} is {number}: expected 1 to {max}.");
 }

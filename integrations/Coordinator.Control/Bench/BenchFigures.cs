@@ -1,7 +1,7 @@
 namespace Coordinator.Control;
 
-/// <summary>What was measured of one kind of operation.</summary>
-/// <param name="Failure">Why the first one failed; null: none did.</param>
+/// <summary>The results of one benchmark.</summary>
+/// <param name="Failure">The error of the first failed operation, or null if none failed.</param>
 internal sealed record BenchFigures(
     string Operation, int Done, int Failed, double Seconds, double PerSecond, double P50Ms, double P99Ms, double MaxMs, string? Failure)
 {
@@ -13,7 +13,7 @@ internal sealed record BenchFigures(
             Quantile(latencies, 0.5), Quantile(latencies, 0.99), Quantile(latencies, 1), failure);
     }
 
-    /// <summary>The smallest latency that so large a share does not exceed.</summary>
+    /// <summary>Returns the smallest latency that the given fraction of operations does not exceed.</summary>
     private static double Quantile(List<TimeSpan> sorted, double share) =>
         sorted.Count == 0 ? 0 : Math.Round(sorted[Math.Max(0, (int)Math.Ceiling(share * sorted.Count) - 1)].TotalMilliseconds, 3);
 }

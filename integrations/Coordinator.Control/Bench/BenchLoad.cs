@@ -4,13 +4,13 @@ using Coordinator.Client;
 namespace Coordinator.Control;
 
 /// <summary>
-/// One kind of operation, done by several clients at once, each one after the other. Invariants: no more than so long, and no more than
-/// so many; what has failed is counted apart.
+/// One benchmark, in which several concurrent clients each run an operation in a loop. Its duration and number of
+/// operations are limited, and failures are counted separately.
 /// </summary>
-/// <param name="run">Of a client, by its number, and by how many it has done.</param>
+/// <param name="run">Runs one operation, given the client, the client's index and the iteration number.</param>
 internal sealed class BenchLoad(string name, int operationsMax, Func<CoordinatorClient, int, int, CancellationToken, Task> run)
 {
-    /// <summary>A client that has failed so often in a row has nothing to measure.</summary>
+    /// <summary>A client stops after this many consecutive failures.</summary>
     private const int FailuresMax = 10;
 
     private int _begun;

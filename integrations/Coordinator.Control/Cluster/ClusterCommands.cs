@@ -6,15 +6,20 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Control;
 
-/// <summary>The cluster itself: who leads, which peers lag, what may be lost, and who is connected.</summary>
+/// <summary>
+/// The commands for the cluster itself, which show leaders, lagging peers, fault tolerance and sessions.
+/// </summary>
 internal static class ClusterCommands
 {
-    /// <summary>Null: all groups where they are shown, group 0 where it is changed.</summary>
-    public static Option<int?> Group { get; } = new("--group") { Description = "In a cluster of several groups: which one.", HelpName = "number" };
+    /// <summary>
+    /// The --group option. If it is omitted, commands that display groups use all groups, and commands that change a
+    /// group use group 0.
+    /// </summary>
+    public static Option<int?> Group { get; } = new("--group") { Description = "The group to use, in a cluster with several groups.", HelpName = "number" };
 
     public static Command Status()
     {
-        Command status = new("status", "Each group's peers, leader, and how many may fail; the silos, their programs and warnings. Exit code 1: a group could not lose one more peer, or has no leader.");
+        Command status = new("status", "Shows each group's peers, leader and fault tolerance, and each server's version and warnings. Exits with code 1 if a group has no leader or cannot tolerate another failure.");
         status.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -24,7 +29,7 @@ internal static class ClusterCommands
                 groups.ForEach(group => Output.WriteJson(JsonOf(group, told)));
             else
                 Write(groups, told);
-            // Of one voter none may ever be lost: that is as it should be.
+            // A group with a single voter never tolerates a failure, so that is not reported as a problem.
             return groups.TrueForAll(group => group.LeaderPeerId is not null && (group.FailuresTolerated > 0 || group.Voters == 1)) ? ExitCode.Done : ExitCode.No;
         });
         return status;
@@ -32,7 +37,7 @@ internal static class ClusterCommands
 
     public static Command Sessions()
     {
-        Command sessions = new("sessions", "Who is connected, the locks that it holds, and what it waits for.");
+        Command sessions = new("sessions", "Lists the sessions, with the locks that each holds and waits for.");
         sessions.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -45,7 +50,7 @@ internal static class ClusterCommands
                 return ExitCode.Done;
             }
             WaitedFor? waitedFor = all.Exists(session => session.Waiting > 0) ? await WaitedFor.ReadAsync(client, [""], cancelled) : null;
-            Output.WriteTable(["session", "group", "who", "age", "ends in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
+            Output.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
             [
                 Number(session.Id), Number(session.Group), session.Caller.Length > 0 ? $"{session.Caller}: {session.Metadata}" : session.Metadata,
                 Durations.Format(session.Age), Durations.Format(session.Remaining), string.Join(", ", session.Held), WaitsOf(session, waitedFor),
@@ -57,12 +62,12 @@ internal static class ClusterCommands
 
     public static Command TransferLeader()
     {
-        Option<long?> peer = new("--to") { Description = "The peer that is to lead; by default the one that has caught up best.", HelpName = "peer" };
-        Command transfer = new("transfer-leader", "Hands a group's leadership to another peer, without a pause for an election.") { Group, peer };
+        Option<long?> peer = new("--to") { Description = "The new leader. The default is the most up-to-date peer.", HelpName = "peer" };
+        Command transfer = new("transfer-leader", "Transfers a group's leadership to another peer without waiting for an election timeout.") { Group, peer };
         transfer.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            // First: a failure after the transfer would look like one of the transfer.
+            // Read the status first, because a failure after the transfer would look like a failed transfer.
             JsonObject status = await ReadStatusAsync(parsed, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
             if (Output.IsJson(parsed))
@@ -76,8 +81,8 @@ internal static class ClusterCommands
 
     public static Command ConfirmUpgrade()
     {
-        Argument<int?> level = new("level") { Description = "By default the highest that this release knows.", Arity = ArgumentArity.ZeroOrOne };
-        Command confirm = new("confirm-upgrade", "Says that all silos stay with their present program; the one before can't serve the cluster any more.") { level };
+        Argument<int?> level = new("level") { Description = "The feature level. The default is the highest level that this version supports.", Arity = ArgumentArity.ZeroOrOne };
+        Command confirm = new("confirm-upgrade", "Confirms that all servers will stay on their current version. The previous version can no longer serve the cluster afterward.") { level };
         confirm.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -87,15 +92,15 @@ internal static class ClusterCommands
             await client.Cluster.ConfirmUpgradeAsync(wanted, cancelled);
             Console.WriteLine(Output.IsJson(parsed) ? $"{{\"level\":{wanted}}}"
                 : wanted > before ? $"feature level {wanted}"
-                : $"feature level {before} already: nothing was to be confirmed");
+                : $"already at feature level {before}; nothing to confirm");
             return ExitCode.Done;
         });
         return confirm;
     }
 
     /// <summary>
-    /// What all silos are ready for. If that is nothing new, what this release knows: then the cluster says which of them isn't ready, instead
-    /// of confirming nothing.
+    /// Returns the highest level that all servers support. If that is not above the current level, returns the highest
+    /// level that this version knows, so that the cluster reports which server is not ready.
     /// </summary>
     internal static int LevelToConfirm(IReadOnlyList<GroupInfo> groups)
     {
@@ -104,7 +109,8 @@ internal static class ClusterCommands
         return possible > level ? possible : Math.Max(level, FeatureLevels.Known);
     }
 
-    /// <param name="only">Null: all groups.</param>
+    /// <summary>Describes groups.</summary>
+    /// <param name="only">A single group, or null for all groups.</param>
     public static async Task<List<GroupInfo>> ReadAsync(CoordinatorClient client, int? only, CancellationToken cancelled)
     {
         List<GroupInfo> groups = [];
@@ -114,7 +120,10 @@ internal static class ClusterCommands
         return groups;
     }
 
-    /// <summary>/v1/status, for what descriptions of groups lack: which silo runs a peer, and how many PostgreSQL servers may be lost.</summary>
+    /// <summary>
+    /// Reads /v1/status for details that group descriptions lack: which server runs each peer, and how many PostgreSQL
+    /// servers can fail.
+    /// </summary>
     public static async Task<JsonObject> ReadStatusAsync(ParseResult parsed, CancellationToken cancelled)
     {
         using SiloApi api = Connection.OpenHttp(parsed);
@@ -129,14 +138,14 @@ internal static class ClusterCommands
             groups.SelectMany(group => group.Peers.Select(peer => (IReadOnlyList<string>)
             [
                 Number(group.Group), Number(peer.PeerId), PlaceOf(group, peer, status).Silo, .. hasDatabases ? [PlaceOf(group, peer, status).Database ?? ""] : Array.Empty<string>(),
-                peer.IsVoter ? peer.State : $"{peer.State}, learns", Number(peer.AppliedIndex),
+                peer.IsVoter ? peer.State : $"{peer.State}, learner", Number(peer.AppliedIndex),
                 peer.State is "unknown" or "stopped" or "lost" ? "" : Number(Math.Max(0, group.CommitIndex - peer.AppliedIndex)), peer.Detail,
             ])));
     }
 
     /// <summary>
-    /// For programs. In an Orleans cluster peers go from silo to silo, and the group knows only the database of each: told as its silo, that would
-    /// be another name for the same.
+    /// Returns a peer's JSON output with its actual silo. In an Orleans cluster, peers move between silos and the group
+    /// knows only each peer's database, which must not be reported as the silo.
     /// </summary>
     public static JsonObject JsonOf(GroupInfo group, PeerInfo peer, JsonObject status)
     {
@@ -159,10 +168,9 @@ internal static class ClusterCommands
     {
         foreach (GroupInfo group in groups)
         {
-            string leader = group.LeaderPeerId is { } peer ? $"peer {peer} leads in term {group.Term}" : "no leader";
+            string leader = group.LeaderPeerId is { } peer ? $"peer {peer} is the leader in term {group.Term}" : "no leader";
             Console.WriteLine(
-                $"Group {group.Group}: {leader}; {group.VotersCaughtUp} of {group.Voters} voters have caught up, "
-                + $"{group.FailuresTolerated} {(group.FailuresTolerated == 1 ? "peer" : "peers")} may fail; {group.Sessions} sessions; feature level {group.FeatureLevel}"
+                $"Group {group.Group}: {leader}; {group.VotersCaughtUp} of {group.Voters} voters are up to date, {group.FailuresTolerated} {(group.FailuresTolerated == 1 ? "peer" : "peers")} can fail; {group.Sessions} sessions; feature level {group.FeatureLevel}"
                 + (group.PossibleFeatureLevel > group.FeatureLevel ? $", {group.PossibleFeatureLevel} can be confirmed" : ""));
         }
         if (groups.Max(group => group.GrantsHeldBackUntil) is { } until)
@@ -175,13 +183,13 @@ internal static class ClusterCommands
                 1 => "1 PostgreSQL server",
                 var count => $"{count} PostgreSQL servers",
             };
-            Console.WriteLine(Output.Printable($"{servers} may be lost: {durability["because"]}"));
+            Console.WriteLine(Output.Printable($"{servers} can be lost safely: {durability["because"]}"));
         }
         WritePeers(groups, status);
         SiloTable.Write(status);
     }
 
-    /// <summary>The silo that runs it, if any does; and in an Orleans cluster its database.</summary>
+    /// <summary>Returns the silo that runs the peer, if any, and the peer's database in an Orleans cluster.</summary>
     private static (string Silo, string? Database) PlaceOf(GroupInfo group, PeerInfo peer, JsonObject status)
     {
         JsonNode? running = PeersIn(status, group.Group).FirstOrDefault(one => one["peer"]!.GetValue<long>() == peer.PeerId);
@@ -189,11 +197,14 @@ internal static class ClusterCommands
         return (running?["silo"]?.ToString() ?? (database is null ? peer.Silo : ""), database);
     }
 
-    /// <param name="only">Null: of all groups.</param>
+    /// <summary>Lists the peers in a status response.</summary>
+    /// <param name="only">A single group, or null for all groups.</param>
     private static IEnumerable<JsonNode> PeersIn(JsonObject status, int? only = null) => status["groups"]!.AsArray()
         .Where(one => only is null || one!["group"]!.GetValue<int>() == only).SelectMany(one => one!["peers"]!.AsArray()).Select(peer => peer!);
 
-    /// <summary>The names; how many, if it has got them meanwhile.</summary>
+    /// <summary>
+    /// Returns the names that the session waits for, or only their count if the waits ended before the names were read.
+    /// </summary>
     private static string WaitsOf(SessionDescription session, WaitedFor? waitedFor)
     {
         string names = string.Join(", ", waitedFor?.By(session.Group, session.Id).Select(holding => holding.Name).Distinct() ?? []);

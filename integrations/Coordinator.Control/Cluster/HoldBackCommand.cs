@@ -4,21 +4,20 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>"end-hold-back": a restored cluster grants again, sooner than is safe by itself.</summary>
+/// <summary>The "end-hold-back" command, which ends a restored cluster's grace period early.</summary>
 internal static class HoldBackCommand
 {
     private const string Risk =
-        "Whoever held a lock before the restore may still work under it, and the next holder would work at the same time. Stop all clients of before, "
-        + "or make sure that fenced tables refuse them; then say so with --former-holders-stopped.";
+        "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
 
-    /// <summary>Why nobody gets anything.</summary>
+    /// <summary>Explains why no locks are granted.</summary>
     public static string Describe(DateTimeOffset until) =>
-        $"Nobody gets a lock until {TimeText.Format(until)}: the cluster was restored, and whoever held one before may still work. If none of them does, \"coordctl end-hold-back\" ends this.";
+        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because former holders may still be running. If all of them have stopped, run \"coordctl end-hold-back\" to end the grace period.";
 
     public static Command Build()
     {
-        Option<bool> stopped = new("--former-holders-stopped") { Description = "None of those who held something before the restore works any more." };
-        Command end = new("end-hold-back", $"After a restore: lets the cluster grant locks at once, instead of when it is safe by itself. {Risk}") { ClusterCommands.Group, stopped };
+        Option<bool> stopped = new("--former-holders-stopped") { Description = "Confirms that all clients that held locks before the restore have stopped." };
+        Command end = new("end-hold-back", $"Ends the grace period after a restore, so that the cluster grants locks immediately. {Risk}") { ClusterCommands.Group, stopped };
         end.SetAction(async (parsed, cancelled) =>
         {
             if (!parsed.GetValue(stopped))
@@ -29,7 +28,7 @@ internal static class HoldBackCommand
             {
                 JsonObject answer = await api.AskAsync(
                     HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back", new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
-                Console.WriteLine(Output.IsJson(parsed) ? answer.ToJsonString() : $"Group {group.Group} grants.");
+                Console.WriteLine(Output.IsJson(parsed) ? answer.ToJsonString() : $"Group {group.Group} is granting locks.");
             }
             return ExitCode.Done;
         });

@@ -7,18 +7,21 @@ using Coordinator.Installation.Operator;
 
 namespace Coordinator.Control;
 
-/// <summary>What the silo's own program does for operators, by the same code: snapshots, certificates, and what is left without a quorum.</summary>
+/// <summary>
+/// The operator commands that share their implementation with the server executable: snapshots, certificates and
+/// recovery from quorum loss.
+/// </summary>
 internal static class OperatorCommands
 {
-    private const string NoSilosMessage = "Which silos are left? Name each of them, with --data, --config or --database.";
+    private const string NoSilosMessage = "No surviving servers were specified. Name each of them with --data, --config or --database.";
 
-    public static Command Snapshot() => new("snapshot", "Saves what a group is as a file, and shows such files.") { Save(), Show() };
+    public static Command Snapshot() => new("snapshot", "Saves a group's state to a snapshot file, or inspects such a file.") { Save(), Show() };
 
     public static Command Certificates()
     {
-        Argument<string> folder = new("folder") { Description = "With the authority; it is made if it isn't there." };
-        Argument<string[]> names = new("name") { Description = "Host names and addresses of the silos, besides this machine's.", Arity = ArgumentArity.ZeroOrMore };
-        Command certificates = new("certificates", "Makes an authority, and a certificate for silos.") { folder, names };
+        Argument<string> folder = new("folder") { Description = "The folder that contains the certificate authority. It is created if it does not exist." };
+        Argument<string[]> names = new("name") { Description = "The servers' host names and addresses, in addition to this machine's.", Arity = ArgumentArity.ZeroOrMore };
+        Command certificates = new("certificates", "Creates a certificate authority and a server certificate.") { folder, names };
         certificates.SetAction(async (parsed, _) =>
         {
             string path = Path.GetFullPath(parsed.GetRequiredValue(folder));
@@ -37,12 +40,12 @@ internal static class OperatorCommands
         return certificates;
     }
 
-    public static Command Recover() => new("recover", "Says what is left when most databases are gone, and makes a snapshot of it. Runs on the machine that has it.") { Plan(), Rebuild() };
+    public static Command Recover() => new("recover", "Inspects the surviving data after most databases are lost, and builds a snapshot from it. Run it on the machine that has the data.") { Plan(), Rebuild() };
 
     private static Command Plan()
     {
         RecoverOptions survivors = new(NoSilosMessage);
-        Command plan = new("plan", "What is left of a group that has lost its quorum; changes nothing.");
+        Command plan = new("plan", "Shows what can be recovered from a group that has lost its quorum. Changes nothing.");
         survivors.AddTo(plan, ClusterCommands.Group);
         plan.SetAction(async (parsed, cancelled) =>
         {
@@ -60,14 +63,14 @@ internal static class OperatorCommands
     private static Command Rebuild()
     {
         RecoverOptions survivors = new(NoSilosMessage);
-        Argument<string> path = new("file") { Description = "A new snapshot file, for a silo's --restore; with --all a new folder." };
-        Option<string?> yes = new("--yes") { Description = "The cluster's id; without it, it is asked for.", HelpName = "id" };
-        Command rebuild = new("rebuild", "Writes what is left into a new file. What is lost is given up.") { path, yes };
+        Argument<string> path = new("file") { Description = "The snapshot file to create for a server's --restore. With --all, the folder to create." };
+        Option<string?> yes = new("--yes") { Description = "The cluster id, as confirmation. If it is omitted, you are prompted for it.", HelpName = "id" };
+        Command rebuild = new("rebuild", "Writes the surviving data to a new snapshot file. Data that only the lost peers had is discarded.") { path, yes };
         survivors.AddTo(rebuild, ClusterCommands.Group);
         rebuild.SetAction(async (parsed, cancelled) =>
         {
             string? confirmed = parsed.GetValue(yes);
-            // Who has to confirm it needs to read what is lost.
+            // A user who must confirm interactively needs to see what will be lost, even with --json.
             TextWriter output = !Output.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
             await survivors.CreateCommand(parsed, GroupText(parsed), output).RebuildAsync(parsed.GetRequiredValue(path), confirmed, cancelled);
             if (Output.IsJson(parsed))
@@ -79,14 +82,14 @@ internal static class OperatorCommands
 
     private static Command Save()
     {
-        Argument<string> path = new("file") { Description = "A new file; with --all a new folder." };
-        Option<bool> all = new("--all") { Description = "All groups, a file of each." };
-        Command save = new("save", "Saves all that a group is, from a silo that has a peer of it, and verifies the file.") { path, ClusterCommands.Group, all };
+        Argument<string> path = new("file") { Description = "The file to create. With --all, the folder to create." };
+        Option<bool> all = new("--all") { Description = "Saves all groups, one file per group." };
+        Command save = new("save", "Downloads a group's complete state from a server that hosts one of its peers, and verifies the file.") { path, ClusterCommands.Group, all };
         save.SetAction(async (parsed, cancelled) =>
         {
             int? group = parsed.GetValue(ClusterCommands.Group);
             if (parsed.GetValue(all) && group is not null)
-                throw new ArgumentException("Either --all or --group, not both.");
+                throw new ArgumentException("--all and --group cannot be used together.");
             CoordinatorClientOptions options = Connection.OptionsOf(parsed);
             bool isAnswered = false;
             for (int i = 0; ; i++)
@@ -102,7 +105,7 @@ internal static class OperatorCommands
                 catch (StartupException e) when (i + 1 < options.Endpoints.Count)
                 {
                     isAnswered |= !IsSilence(e);
-                    await Console.Error.WriteLineAsync($"coordctl: {e.Message} The next silo is asked.");
+                    await Console.Error.WriteLineAsync($"coordctl: {e.Message} Trying the next server.");
                 }
                 catch (StartupException e) when (!isAnswered && IsSilence(e))
                 {
@@ -115,8 +118,8 @@ internal static class OperatorCommands
 
     private static Command Show()
     {
-        Argument<string> path = new("file") { Description = "A file, or a folder of them." };
-        Command show = new("show", "Verifies a snapshot, and prints what is in it.") { path };
+        Argument<string> path = new("file") { Description = "A snapshot file, or a folder of snapshot files." };
+        Command show = new("show", "Verifies a snapshot and prints a summary of its contents.") { path };
         show.SetAction(async (parsed, _) =>
         {
             if (Output.IsJson(parsed))
@@ -128,7 +131,7 @@ internal static class OperatorCommands
         return show;
     }
 
-    /// <summary>Whether the silo said nothing at all, or stopped in the middle.</summary>
+    /// <summary>Returns whether the server did not respond or stopped in the middle of its response.</summary>
     private static bool IsSilence(StartupException problem) => problem.InnerException is HttpRequestException or OperationCanceledException;
 
     private static string? GroupText(ParseResult parsed) => parsed.GetValue(ClusterCommands.Group)?.ToString(CultureInfo.InvariantCulture);

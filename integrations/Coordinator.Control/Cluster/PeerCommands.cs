@@ -4,12 +4,12 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>"peers": the members of a group, and changes to them.</summary>
+/// <summary>The "peers" command, which lists and changes the members of a group.</summary>
 internal static class PeerCommands
 {
     public static Command Build()
     {
-        Command peers = new("peers", "The peers of all groups, or of one.") { Add(), Remove(), ClusterCommands.Group };
+        Command peers = new("peers", "Lists the peers of all groups, or of one group.") { Add(), Remove(), ClusterCommands.Group };
         peers.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -26,10 +26,10 @@ internal static class PeerCommands
 
     private static Command Add()
     {
-        Option<bool> learner = new("--learner") { Description = "It never votes." };
-        Option<string?> silo = new("--silo", "--database") { Description = "Where, in a cluster of several silos: a silo, or in an Orleans cluster a database; by default where the peer is that it replaces.", HelpName = "name" };
-        Option<long?> replaces = new("--replaces") { Description = "A voter whose place it takes once it has caught up.", HelpName = "peer" };
-        Command add = new("add", "Adds a peer to a group. It votes once it has caught up.") { ClusterCommands.Group, learner, silo, replaces };
+        Option<bool> learner = new("--learner") { Description = "Adds a permanent learner, which never votes." };
+        Option<string?> silo = new("--silo", "--database") { Description = "The server that hosts the new peer, or its database in an Orleans cluster. The default is the location of the peer that it replaces.", HelpName = "name" };
+        Option<long?> replaces = new("--replaces") { Description = "The voter that the new peer replaces once it has caught up.", HelpName = "peer" };
+        Command add = new("add", "Adds a peer to a group. The peer becomes a voter once it has caught up.") { ClusterCommands.Group, learner, silo, replaces };
         add.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -38,7 +38,7 @@ internal static class PeerCommands
                 parsed.GetValue(learner), nonce: null, parsed.GetValue(silo), parsed.GetValue(replaces), group, cancelled);
             Console.WriteLine(Output.IsJson(parsed)
                 ? $"{{\"peer\":{peer}}}"
-                : $"peer {peer} has joined group {group} as a learner{(parsed.GetValue(learner) ? "" : "; \"coordctl peers\" shows when it votes")}");
+                : $"peer {peer} has joined group {group} as a learner{(parsed.GetValue(learner) ? "" : "; run \"coordctl peers\" to see when it becomes a voter")}");
             return ExitCode.Done;
         });
         return add;
@@ -46,8 +46,8 @@ internal static class PeerCommands
 
     private static Command Remove()
     {
-        Argument<long> peer = new("peer") { Description = "Its id." };
-        Command remove = new("rm", "Removes a peer from a group, for good. Refused if too few would be left.") { peer, ClusterCommands.Group };
+        Argument<long> peer = new("peer") { Description = "The peer's id." };
+        Command remove = new("rm", "Permanently removes a peer from a group. Fails if too few peers would remain.") { peer, ClusterCommands.Group };
         remove.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);

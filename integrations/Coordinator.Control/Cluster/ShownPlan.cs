@@ -3,10 +3,15 @@ using Coordinator.Raft;
 
 namespace Coordinator.Control;
 
-/// <summary>What is left of a group, as programs read of it.</summary>
-/// <param name="Voters">By their ids, as are those that are lost.</param>
-/// <param name="CertainIndex">Up to here all is certainly committed; from there to <paramref name="LastIndex"/>, which a rebuild has, perhaps.</param>
-/// <param name="LostCouldCommit">What the lost ones have acknowledged after that is lost with them; otherwise they can't have acknowledged anything.</param>
+/// <summary>The JSON output of a group's recovery plan.</summary>
+/// <param name="Voters">The ids of the voters. Lost voters are also listed by id.</param>
+/// <param name="CertainIndex">
+/// Entries up to this index are certainly committed. Later entries up to <paramref name="LastIndex"/> may be committed,
+/// and a rebuild includes them.
+/// </param>
+/// <param name="LostCouldCommit">
+/// Whether the lost voters could have committed later entries, which are then lost with them.
+/// </param>
 internal sealed record ShownPlan(
     Guid ClusterId, int Group, bool HasQuorum, IReadOnlyList<long> Voters, IReadOnlyList<long> LostVoters, long CertainIndex, long LastIndex,
     bool LostCouldCommit, IReadOnlyList<ShownSurvivor> Survivors, IReadOnlyList<ShownDamage> Damaged)
@@ -20,11 +25,15 @@ internal sealed record ShownPlan(
     private static long[] IdsOf(IReadOnlyList<PeerId> peers) => [.. peers.Select(peer => peer.Value)];
 }
 
-/// <param name="Source">Where it was read.</param>
-/// <param name="DroppedFrom">Its entries from here on are in no better log; null: all are.</param>
-/// <param name="WentBack">Why its database is older than it was; null: it isn't.</param>
+/// <summary>A surviving peer in a recovery plan.</summary>
+/// <param name="Source">The location that the peer's data was read from.</param>
+/// <param name="DroppedFrom">
+/// The first of its entries that the best log does not contain, or null if it contains all of them.
+/// </param>
+/// <param name="WentBack">The evidence that its database was rolled back, or null if it was not.</param>
 internal sealed record ShownSurvivor(
     long Peer, string Source, bool IsBest, long LastTerm, long FirstIndex, long LastIndex, long CommitIndex, long? DroppedFrom, string? WentBack);
 
-/// <param name="Why">Which row, and what is wrong with it.</param>
+/// <summary>A corrupt peer in a recovery plan.</summary>
+/// <param name="Why">The corrupt row and its problem.</param>
 internal sealed record ShownDamage(long Peer, string Source, string Why);

@@ -4,13 +4,13 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Control;
 
-/// <summary>A snapshot file as programs read of it.</summary>
+/// <summary>The JSON output for a snapshot file.</summary>
 internal sealed record ShownSnapshot(
     string File, Guid ClusterId, int Group, long Index, long Term, long Revision, long CompactedRevision, int FeatureLevel, int Keys, int Sessions,
     int Holdings, int Leases, int Waits, long StateBytes, string Sha256)
 {
-    /// <summary>Verifies a file, or all in a folder, and writes a line for each.</summary>
-    /// <exception cref="StartupException">It can't be read, or is damaged.</exception>
+    /// <summary>Verifies a file, or all files in a folder, and writes one line for each.</summary>
+    /// <exception cref="StartupException">A file is unreadable or corrupt.</exception>
     public static void Write(string path)
     {
         foreach (string file in RestoreOptions.FilesIn(Path.GetFullPath(path)))

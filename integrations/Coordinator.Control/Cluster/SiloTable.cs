@@ -2,25 +2,27 @@ using System.Text.Json.Nodes;
 
 namespace Coordinator.Control;
 
-/// <summary>The silos as /v1/status of any of them tells: which program each runs, and what will hurt later.</summary>
+/// <summary>Prints the servers from a /v1/status response, with their versions and warnings.</summary>
 internal static class SiloTable
 {
-    /// <summary>Of a commit's id this is enough to find it.</summary>
+    /// <summary>This many characters are enough to identify a commit.</summary>
     private const int CommitMax = 8;
 
     public static void Write(JsonObject status)
     {
         JsonNode[] silos = [.. status["silos"]?.AsArray().Select(silo => silo!) ?? []];
-        // An earlier program doesn't tell its version.
+        // Earlier versions do not report their version.
         if (silos.Length == 0 && status["program"] is not null)
-            Console.WriteLine($"program {ProgramOf(status)}");
+            Console.WriteLine($"version {ProgramOf(status)}");
         if (silos.Length > 0)
             Output.WriteTable(["silo", "url", "link", "program"], silos.Select(silo => (IReadOnlyList<string>)[$"{silo["silo"]}", $"{silo["url"]}", $"{silo["link"]}", ProgramOf(silo)]));
         foreach (string warning in WarningsOf(status))
             Console.WriteLine(Output.Printable(warning));
     }
 
-    /// <summary>Of all silos. An earlier program tells those of the silo that was asked alone.</summary>
+    /// <summary>
+    /// Returns the warnings of all servers. An earlier version reports only the warnings of the contacted server.
+    /// </summary>
     internal static IEnumerable<string> WarningsOf(JsonObject status)
     {
         JsonNode[] telling = [.. status["silos"]?.AsArray().Select(silo => silo!).Where(silo => silo["warnings"] is not null) ?? []];

@@ -3,18 +3,20 @@ using System.CommandLine.Completions;
 
 namespace Coordinator.Control;
 
-/// <summary>"completion": the script by which a shell asks this program what may come next; and the command that answers it.</summary>
+/// <summary>
+/// The "completion" command, which prints a shell completion script, and the hidden command that the script calls.
+/// </summary>
 internal static class CompletionCommand
 {
     private const string Bash = """
         # In ~/.bashrc:  source <(coordctl completion bash)
         _coordctl() {
           local typed="${COMP_LINE:0:COMP_POINT}" name
-          # Readline begins a word behind ':' and '=' too, and replaces no more than that.
+          # Readline also starts a word after ':' and '=', and replaces only that word.
           local known="${typed##* }" && known="${known%"$2"}"
           COMPREPLY=()
           while IFS= read -r name; do
-            # Anybody may have given a name: it is an argument, whatever it has in it.
+            # Names are untrusted, so quote each one as a single argument.
             name="${name#"$known"}" && [[ -n "$name" ]] && printf -v name %q "$name"
             COMPREPLY+=("$name")
           done < <(coordctl complete "$COMP_POINT" "$COMP_LINE" 2>/dev/null)
@@ -46,7 +48,7 @@ internal static class CompletionCommand
         Register-ArgumentCompleter -Native -CommandName coordctl -ScriptBlock {
           param($word, $line, $cursor)
           coordctl complete $cursor ("$line".PadRight($cursor)) | ForEach-Object {
-            # Anybody may have given a name: it is an argument, whatever it has in it.
+            # Names are untrusted, so quote each one as a single argument.
             $typed = if ($_ -match '^[\w./:-]+$') { $_ } else {
               "'" + [System.Management.Automation.Language.CodeGeneration]::EscapeSingleQuotedStringContent($_) + "'"
             }
@@ -55,12 +57,15 @@ internal static class CompletionCommand
         }
         """;
 
-    /// <summary>For the scripts: what the word at a place of the line may be, one a line.</summary>
+    /// <summary>
+    /// Builds the command that the scripts call. It prints the completions for a position in the command line, one per
+    /// line.
+    /// </summary>
     public static Command BuildAnswer(RootCommand root)
     {
         Argument<int> place = new("place");
         Argument<string> line = new("line");
-        Command complete = new("complete", "What a word may be.") { place, line };
+        Command complete = new("complete", "Prints the completions for a word.") { place, line };
         complete.Hidden = true;
         complete.SetAction(parsed =>
         {
@@ -69,8 +74,8 @@ internal static class CompletionCommand
             string word = ((TextCompletionContext)typed.GetCompletionContext()).AtCursorPosition(at).WordToComplete;
             foreach (CompletionItem item in typed.GetCompletions(at))
             {
-                // Options are proposed to whoever has begun one; "/?" stands for help on Windows, and is no path.
-                // A line is one name, so none with a line end in it can be told.
+                // Suggest options only after the user has started one. "/?" is the Windows help option, not a path.
+                // Skip names with control characters, because the output has one name per line.
                 if (item.Label.StartsWith(word, StringComparison.Ordinal) && (word.Length > 0 || item.Label[0] is not ('-' or '/'))
                     && !item.Label.Any(char.IsControl))
                 {
@@ -86,7 +91,7 @@ internal static class CompletionCommand
     {
         Argument<string> shell = new("shell") { Description = "bash, zsh, fish or powershell." };
         shell.CompletionSources.Add("bash", "zsh", "fish", "powershell");
-        Command completion = new("completion", "Writes the script by which a shell completes commands, options, and names of the cluster.") { shell };
+        Command completion = new("completion", "Prints a shell script that completes commands, options and names from the cluster.") { shell };
         completion.SetAction(parsed =>
         {
             Console.WriteLine(parsed.GetRequiredValue(shell).ToLowerInvariant() switch
@@ -95,7 +100,7 @@ internal static class CompletionCommand
                 "zsh" => Zsh,
                 "fish" => Fish,
                 "powershell" or "pwsh" => PowerShell,
-                string other => throw new ArgumentException($"There is no script for \"{other}\": say bash, zsh, fish or powershell."),
+                string other => throw new ArgumentException($"The shell \"{other}\" is not supported. Use bash, zsh, fish or powershell."),
             });
             return ExitCode.Done;
         });

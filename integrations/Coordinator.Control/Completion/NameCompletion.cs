@@ -3,7 +3,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>Names that the cluster has, for a shell that completes what is typed.</summary>
+/// <summary>Provides names from the cluster for shell completion.</summary>
 internal static class NameCompletion
 {
     private const int NamesMax = 100;
@@ -17,7 +17,8 @@ internal static class NameCompletion
     public static IEnumerable<CompletionItem> Jobs(CompletionContext context) =>
         Read(context, (client, prefix, cancelled) => client.Jobs.ListAsync(prefix, cancellationToken: cancelled).Select(job => job.Name));
 
-    // The help asks too, without a line that is being typed: it is to say the same wherever the cluster is.
+    // Help generation also requests completions, without a text context. Return none then, so that the help does not
+    // depend on the cluster.
     private static IEnumerable<CompletionItem> Read(CompletionContext context, Func<CoordinatorClient, string, CancellationToken, IAsyncEnumerable<string>> names) =>
         context is TextCompletionContext ? ReadAsync(context, names).GetAwaiter().GetResult().Select(name => new CompletionItem(name)) : [];
 
@@ -32,7 +33,7 @@ internal static class NameCompletion
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ArgumentException or IOException)
         {
-            // A line that is being typed is no place for a message: there is nothing to propose.
+            // An error message would disrupt the line that is being typed, so suggest nothing.
             return [];
         }
     }

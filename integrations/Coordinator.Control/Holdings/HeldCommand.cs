@@ -6,33 +6,33 @@ using HoldingKind = Coordinator.Contracts.HoldingKind;
 
 namespace Coordinator.Control;
 
-/// <summary>"held": who had a lock, from when until when, and how that ended.</summary>
+/// <summary>The "held" command, which shows who held a lock, for which period, and how the grant ended.</summary>
 internal static class HeldCommand
 {
     private static readonly Dictionary<string, string> Ends = new()
     {
         ["held"] = "still held",
         ["released"] = "released",
-        ["sessionClosed"] = "its session was closed",
-        ["sessionExpired"] = "its session has expired",
-        ["maxHold"] = "its time was over",
+        ["sessionClosed"] = "session closed",
+        ["sessionExpired"] = "session expired",
+        ["maxHold"] = "maximum hold time reached",
         ["leaseExpired"] = "expired",
-        ["revoked"] = "the right to it was taken away",
+        ["revoked"] = "permission revoked",
         ["handedOver"] = "handed over",
-        ["upgraded"] = "held exclusively from then on",
-        ["restored"] = "the cluster was restored",
+        ["upgraded"] = "upgraded to exclusive",
+        ["restored"] = "cluster restored",
     };
 
     public static Command Build()
     {
-        Argument<string> name = new("name") { DefaultValueFactory = _ => "", Description = "Of this lock, semaphore, election or lease; by default of all, without those that are held now.", CompletionSources = { NameCompletion.Holdings } };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Who had it at that time."), since = TimeOptions.Make("--since", "Who has had it from then on."), until = TimeOptions.Make("--until", "Who had it until then.");
-        Option<HoldingKind?> kind = new("--kind") { Description = "Of one kind only.", HelpName = "lock|semaphore|election|lease" };
-        Command held = new("held", "Who held a name, from when until when, and how it ended; the last first. Exit code 1: nobody that is known of.") { name, at, since, until, kind, ClusterCommands.Group };
+        Argument<string> name = new("name") { DefaultValueFactory = _ => "", Description = "The lock, semaphore, election or lease. By default, the past holders of all names are shown.", CompletionSources = { NameCompletion.Holdings } };
+        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows the holders at this time."), since = TimeOptions.Make("--since", "Shows the holders since this time."), until = TimeOptions.Make("--until", "Shows the holders up to this time.");
+        Option<HoldingKind?> kind = new("--kind") { Description = "Shows only this kind.", HelpName = "lock|semaphore|election|lease" };
+        Command held = new("held", "Shows who held a name, for which period, and how each grant ended, most recent first. Exits with code 1 if no holder is recorded.") { name, at, since, until, kind, ClusterCommands.Group };
         held.SetAction(async (parsed, cancelled) =>
         {
             if (parsed.GetValue(at) is not null && (parsed.GetValue(since) ?? parsed.GetValue(until)) is not null)
-                throw new ArgumentException("Either --at, or --since and --until, not both.");
+                throw new ArgumentException("--at cannot be used together with --since or --until.");
             string wanted = parsed.GetRequiredValue(name);
             string filter = (wanted.Length > 0 ? $"&name={Uri.EscapeDataString(wanted)}" : "")
                 + (parsed.GetValue(kind) is { } one ? $"&kind={one.ToString().ToLowerInvariant()}" : "")
@@ -53,7 +53,7 @@ internal static class HeldCommand
             else if (all.Count > 0)
                 Output.WriteTable(["name", "kind", "held by", "from", "to", "ended", "token"], all.Select(Row));
             else
-                await Console.Error.WriteLineAsync($"coordctl: nobody is known to have held {(wanted.Length > 0 ? wanted : "anything")} then.");
+                await Console.Error.WriteLineAsync($"coordctl: no holder of {(wanted.Length > 0 ? wanted : "any name")} is recorded for that period.");
             return all.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
         return held;
@@ -63,7 +63,7 @@ internal static class HeldCommand
     {
         string session = Text("sessionId") is { Length: > 0 } id ? $"session {id}" : "";
         string who = string.Join(", ", new[] { Text("sessionMetadata"), Text("label"), Text("owner"), session }.Where(part => part.Length > 0));
-        string end = Text("end") == "forced" ? $"taken by {(Text("endedBy") is { Length: > 0 } by ? by : "somebody without a name")}" : Ends[Text("end")];
+        string end = Text("end") == "forced" ? $"force-released by {(Text("endedBy") is { Length: > 0 } by ? by : "an anonymous caller")}" : Ends[Text("end")];
         return [Text("name"), Text("kind"), who, TimeText.OfJson(holding["from"]), TimeText.OfJson(holding["to"]), end, Text("token")];
 
         string Text(string member) => holding[member]?.ToString() ?? "";

@@ -4,34 +4,38 @@ using System.Diagnostics;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Runs a command for as long as something is held. Invariant: when the holding is lost, the command is ended; on Linux and Windows also when
-/// this program is, whatever ends it.
+/// Runs a command while a grant is held. The command is killed when the grant is lost. On Linux and Windows, it is also
+/// killed when coordctl exits for any reason.
 /// </summary>
 internal static class HeldProcess
 {
-    // Looks for what it runs in PATH alone. .NET looks into the current folder first, where anybody's file may have that name.
+    // env searches only PATH. .NET searches the current folder first, which may contain an untrusted file with that
+    // name.
     private const string Env = "/usr/bin/env";
 
     private const UnixFileMode Executable = UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 
-    // Of coreutils: .NET ignores broken pipes, and what it starts would inherit that.
+    // Restores the default SIGPIPE handling with coreutils. .NET ignores SIGPIPE, and child processes would inherit
+    // that.
     private static readonly string[] EndsWithItsPipe = [Env, "--default-signal=PIPE"];
 
-    // Of util-linux: makes the kernel kill the command when the thread that started it is gone.
+    // Uses util-linux to make the kernel kill the command when the thread that started it exits.
     private static readonly string[] BoundToParent = ["setpriv", "--pdeathsig", "KILL", "--"];
 
     private static readonly TimeSpan ReapInterval = TimeSpan.FromSeconds(30);
 
-    /// <summary>Within it a signal has come to its handler, on a busy machine too.</summary>
+    /// <summary>Enough time for a signal to reach its handler, even on a busy machine.</summary>
     private static readonly TimeSpan SignalDelay = TimeSpan.FromSeconds(1);
 
-    /// <param name="lost">Kills the command.</param>
-    /// <returns>The command's exit code; null: there is no such command, and nothing was run.</returns>
+    /// <summary>Runs the command.</summary>
+    /// <param name="lost">Kills the command when canceled.</param>
+    /// <returns>The command's exit code, or null if the command was not found or could not be started.</returns>
     public static Task<int?> RunAsync(
         IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, Signals signals, CancellationToken lost)
     {
         TaskCompletionSource<int?> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        // A thread of its own, which lives as long as the command: see above.
+        // Use a dedicated thread that lives as long as the command, because the kernel kills the command when this
+        // thread exits.
         new Thread(() =>
         {
             try
@@ -50,7 +54,8 @@ internal static class HeldProcess
     private static int? Run(
         IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, Signals signals, CancellationToken lost)
     {
-        // A wrapper would say so too, but by an exit code that the command may have as well.
+        // Detect a missing command here. A wrapper would report it with an exit code that the command could also
+        // return.
         if (PathOf(command[0]) is not { } program)
             return null;
         string[][] wrappers = OperatingSystem.IsLinux() ? [[.. EndsWithItsPipe, .. BoundToParent], [Env, .. BoundToParent]] : [];
@@ -65,7 +70,8 @@ internal static class HeldProcess
             while (!process.WaitForExit(ReapInterval))
                 family.Reap(process.Id);
         }
-        // What ends the command may be a signal to all, as a terminal sends it, which has not come to its handler here yet.
+        // The command may have exited because of a signal to the whole process group, such as Ctrl-C, that has not
+        // reached this process's handler yet.
         if (signals.Received == 0 && !lost.IsCancellationRequested && family.StartedBy(process.Id, []).Count > 0)
             lost.WaitHandle.WaitOne(SignalDelay);
         WaitForOthers(signals, family, lost);
@@ -76,7 +82,10 @@ internal static class HeldProcess
         return ExitCode.Killed;
     }
 
-    /// <summary>What was told to stop may take its time: until all of it has ended, nobody else is to begin.</summary>
+    /// <summary>
+    /// Waits for the signaled descendants to exit. The grant must be held until then, so that the next holder does not
+    /// overlap with them.
+    /// </summary>
     private static void WaitForOthers(Signals signals, ProcessFamily family, CancellationToken lost)
     {
         int received = signals.Received;
@@ -84,19 +93,19 @@ internal static class HeldProcess
         while (left.Count > 0 && !lost.WaitHandle.WaitOne(family.LookInterval))
         {
             left = family.Living(left);
-            // Meanwhile they may have started others.
+            // They may have started other processes in the meantime.
             if (left.Count == 0)
                 left = signals.FindLeft();
-            // Whoever asks again wants to know what it waits for.
+            // On a repeated signal, show the user which processes are still running.
             if (signals.Received > received && left.Count > 0)
             {
                 received = signals.Received;
-                Console.Error.WriteLine($"coordctl: it is held until these have ended too: process {string.Join(", ", left.Select(one => one.Id))}.");
+                Console.Error.WriteLine($"coordctl: waiting for these processes to exit before releasing: {string.Join(", ", left.Select(one => one.Id))}.");
             }
         }
     }
 
-    /// <summary>Where a shell finds it; null: nowhere.</summary>
+    /// <summary>Resolves the command as a shell would. Returns null if it is not found.</summary>
     private static string? PathOf(string command)
     {
         if (OperatingSystem.IsWindows())
@@ -105,7 +114,7 @@ internal static class HeldProcess
         {
             if (Path.Exists(command))
                 return Path.GetFullPath(command);
-            Console.Error.WriteLine($"coordctl: {command} cannot be run: there is no such file.");
+            Console.Error.WriteLine($"coordctl: cannot run {command}: the file does not exist.");
             return null;
         }
         foreach (string folder in (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin:/bin").Split(':'))
@@ -114,7 +123,7 @@ internal static class HeldProcess
             if (File.Exists(place) && (File.GetUnixFileMode(place) & Executable) != 0)
                 return place;
         }
-        Console.Error.WriteLine($"coordctl: {command} cannot be run: it is in no folder of PATH.");
+        Console.Error.WriteLine($"coordctl: cannot run {command}: it was not found in PATH.");
         return null;
     }
 
@@ -129,7 +138,7 @@ internal static class HeldProcess
         }
         catch (Win32Exception e)
         {
-            Console.Error.WriteLine($"coordctl: {command[0]} cannot be run: {e.Message}");
+            Console.Error.WriteLine($"coordctl: cannot run {command[0]}: {e.Message}");
             return null;
         }
     }
@@ -142,9 +151,9 @@ internal static class HeldProcess
         }
         catch (Exception e) when (e is InvalidOperationException or Win32Exception or AggregateException)
         {
-            // It has ended by itself, or a child of it has; what is left is told by the exit code.
+            // The command or one of its children has already exited. The exit code reports the outcome.
             if (!process.HasExited)
-                Console.Error.WriteLine($"coordctl: the command could not be ended: {e.Message}");
+                Console.Error.WriteLine($"coordctl: failed to kill the command: {e.Message}");
         }
     }
 

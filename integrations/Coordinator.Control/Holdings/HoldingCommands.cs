@@ -5,15 +5,15 @@ using HoldingKind = Coordinator.Contracts.HoldingKind;
 
 namespace Coordinator.Control;
 
-/// <summary>Who holds what, who waits for it and why, and how to end it.</summary>
+/// <summary>The commands that show holders and waiters and that release grants.</summary>
 internal static class HoldingCommands
 {
-    private static readonly Option<HoldingKind?> Kind = new("--kind") { Description = "Of one kind only.", HelpName = "lock|semaphore|election|lease" };
+    private static readonly Option<HoldingKind?> Kind = new("--kind") { Description = "Applies only to this kind.", HelpName = "lock|semaphore|election|lease" };
 
     public static Command Why()
     {
         Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
-        Command why = new("why", "Who holds a name, who waits for it, and what its holders wait for themselves.") { name };
+        Command why = new("why", "Shows who holds a name, who is waiting for it, and what its holders are waiting for.") { name };
         why.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -24,7 +24,7 @@ internal static class HoldingCommands
             }
             else if (chain.Count == 0)
             {
-                Console.WriteLine($"Nobody holds {parsed.GetValue(name)}, and nobody waits for it.");
+                Console.WriteLine($"{parsed.GetValue(name)} has no holders and no waiters.");
             }
             else
             {
@@ -43,8 +43,8 @@ internal static class HoldingCommands
 
     public static Command Holders()
     {
-        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Only names that begin with it." };
-        Command holders = new("holders", "Everything that is held or waited for.") { prefix, Kind };
+        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Shows only names that begin with this prefix." };
+        Command holders = new("holders", "Lists all names that are held or waited for.") { prefix, Kind };
         holders.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -62,19 +62,19 @@ internal static class HoldingCommands
     }
 
     public static Command RequestRelease() => End(
-        "request-release", "Asks the holders of a name to let go. They may.", isForced: false,
+        "request-release", "Asks the holders of a name to release it. They can ignore the request.", isForced: false,
         (holdings, name, reason, token, cancelled) => holdings.RequestReleaseAsync(name, reason, token, cancelled));
 
     public static Command ForceRelease() => End(
-        "force-release", "Takes a name from its holders. Only fencing tokens keep out what they still do.", isForced: true,
+        "force-release", "Revokes a name from its holders. They may keep running, and only fencing tokens stop their writes.", isForced: true,
         (holdings, name, reason, token, cancelled) => holdings.ForceReleaseAsync(name, reason, token, cancelled));
 
     private static Command End(
         string verb, string description, bool isForced, Func<CoordinatorHoldings, string, string, long?, CancellationToken, Task<bool>> end)
     {
         Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
-        Option<string> reason = new("--reason") { Description = "Is kept, and shown to the holders.", Required = true };
-        Option<long?> token = new("--token") { Description = "The fencing token of the holding that is meant; without one, all of the name.", HelpName = "number" };
+        Option<string> reason = new("--reason") { Description = "The reason, which is recorded and shown to the holders.", Required = true };
+        Option<long?> token = new("--token") { Description = "The fencing token of the grant to release. By default, all grants of the name are released.", HelpName = "number" };
         Command command = new(verb, description) { name, reason, token, Kind };
         command.SetAction(async (parsed, cancelled) =>
         {
@@ -85,7 +85,7 @@ internal static class HoldingCommands
             if (!done)
             {
                 string which = parsed.GetValue(token) is { } number ? $" with token {number}" : "";
-                await Console.Error.WriteLineAsync($"coordctl: nobody holds {parsed.GetValue(name)}{which}.");
+                await Console.Error.WriteLineAsync($"coordctl: {parsed.GetValue(name)} is not held{which}.");
             }
             return done ? ExitCode.Done : ExitCode.No;
         });
@@ -93,10 +93,14 @@ internal static class HoldingCommands
     }
 
     /// <summary>
-    /// Of the one holding that has the name: it can be a lock and a lease at once, and what is ended has to be certain. Whoever may ask
-    /// for a release sees the holding; whoever may force one need not, and is refused until he says which.
+    /// Finds the kind of the grant with this name, which must be unambiguous because a name can be both a lock and a
+    /// lease.
     /// </summary>
-    /// <returns>Null: nobody holds it.</returns>
+    /// <remarks>
+    /// A caller that can request a release can also see the grant. A caller that can force one may be unable to, and is
+    /// rejected until it specifies the kind.
+    /// </remarks>
+    /// <returns>The kind, or null if the name is not held.</returns>
     private static async Task<HoldingKind?> FindKindAsync(CoordinatorClient client, string name, bool isForced, CancellationToken cancelled)
     {
         List<HoldingKind> held = [];
@@ -109,7 +113,7 @@ internal static class HoldingCommands
         {
             held = await VisibleHoldings.ReadAsync<HoldingKind>(client, null, ReadAsync);
         }
-        return held.Count > 1 ? throw new ArgumentException("Holdings of several kinds have this name: say which with --kind.")
+        return held.Count > 1 ? throw new ArgumentException("Several kinds of grant have this name. Choose one with --kind.")
             : held.Count == 1 ? held[0]
             : null;
 
@@ -117,7 +121,9 @@ internal static class HoldingCommands
             await holdings.DescribeAsync(name, cancelled) is { } description && (description.Holders.Count > 0 || description.Delay > TimeSpan.Zero) ? [description.Kind] : [];
     }
 
-    /// <summary>The name, what its holders wait for, what the holders of that wait for, and so on; each once.</summary>
+    /// <summary>
+    /// Returns the name and, transitively, the names that its holders wait for. Each name appears once.
+    /// </summary>
     private static async Task<List<HoldingDescription>> ChainAsync(ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
     {
         List<HoldingDescription> chain = await VisibleHoldings.ReadAsync<HoldingDescription>(
@@ -129,7 +135,7 @@ internal static class HoldingCommands
         {
             foreach (HolderDescription holder in chain[i].Holders.Where(holder => holder.SessionId > 0))
             {
-                // Who may not see a session may still see a name that it waits for.
+                // A caller that cannot see a session may still be allowed to see a name that the session waits for.
                 if (await client.Sessions.DescribeAsync(holder.SessionId, group, cancelled) is { Waiting: 0 })
                     continue;
                 waitedFor ??= await WaitedFor.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
@@ -139,7 +145,7 @@ internal static class HoldingCommands
             }
         }
         if (isMoreHidden)
-            await Console.Error.WriteLineAsync("coordctl: what you may not see is left out: a holder may wait for more.");
+            await Console.Error.WriteLineAsync("coordctl: names that you are not allowed to see were omitted. A holder may be waiting for more.");
         return chain;
     }
 
@@ -160,20 +166,20 @@ internal static class HoldingCommands
         {
             Console.WriteLine(Output.Printable(
                 $"  held by {WhoOf(holder)} for {Durations.Format(holder.Held)}, token {holder.FencingToken}"
-                + (holder.Remaining is { } remaining ? $", for {Durations.Format(remaining)} more" : "")
-                + (holder.IsReleaseRequested ? $"; asked to let go: {holder.ReleaseReason}" : "")));
+                + (holder.Remaining is { } remaining ? $", {Durations.Format(remaining)} remaining" : "")
+                + (holder.IsReleaseRequested ? $"; release requested: {holder.ReleaseReason}" : "")));
         }
         if (description.HoldersLeftOut > 0)
             Console.WriteLine($"  and by {description.HoldersLeftOut} others");
         if (description.Delay > TimeSpan.Zero)
-            Console.WriteLine($"  nobody gets it for {Durations.Format(description.Delay)}: its last holder died, or wanted it held for so long at least");
+            Console.WriteLine($"  unavailable for {Durations.Format(description.Delay)}: the last holder died or requested a minimum hold time");
         foreach (WaiterDescription waiter in description.Waiters)
         {
             Console.WriteLine(Output.Printable(
-                $"  {WhoOf(waiter.SessionMetadata, waiter.Label, waiter.SessionId)} waits for {Durations.Format(waiter.Waited)}"));
+                $"  {WhoOf(waiter.SessionMetadata, waiter.Label, waiter.SessionId)} has been waiting for {Durations.Format(waiter.Waited)}"));
         }
         if (description.WaitersLeftOut > 0)
-            Console.WriteLine($"  {description.WaitersLeftOut} others wait");
+            Console.WriteLine($"  {description.WaitersLeftOut} others are waiting");
     }
 
     private static string WhoOf(HolderDescription holder) => WhoOf(holder.SessionMetadata, holder.Label, holder.SessionId);
@@ -191,7 +197,7 @@ internal static class HoldingCommands
             return [[description.Name, kind, "nobody", "", "", waiting]];
         return description.Holders.Select((holder, i) => (IReadOnlyList<string>)
         [
-            // A number says nothing beside a name; "why" has both.
+            // Omit the session id when the session has a name. The "why" command shows both.
             description.Name, kind, WhoOf(holder.SessionMetadata, holder.Label, holder.SessionMetadata.Length > 0 ? 0 : holder.SessionId), Durations.Format(holder.Held), holder.FencingToken.ToString(CultureInfo.InvariantCulture),
             i == 0 ? waiting : "",
         ]);

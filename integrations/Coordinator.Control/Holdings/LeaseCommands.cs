@@ -5,24 +5,27 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>"lease": holds a name without a process that runs meanwhile; whoever knows the token can renew and release it.</summary>
+/// <summary>
+/// The "lease" command, which holds a name without a running process. Any caller that knows the token can renew or
+/// release the lease.
+/// </summary>
 internal static class LeaseCommands
 {
     private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletion.Holdings } };
 
-    private static readonly Argument<long> Token = new("token") { Description = "As acquire has written it." };
+    private static readonly Argument<long> Token = new("token") { Description = "The fencing token that acquire printed." };
 
-    public static Command Build() => new("lease", "Holds a name for a time, without a process that runs meanwhile.") { Acquire(), Renew(), Release() };
+    public static Command Build() => new("lease", "Holds a name for a limited time, without a running process.") { Acquire(), Renew(), Release() };
 
     private static Command Acquire()
     {
-        Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long it is held, unless it is renewed.");
+        Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long the lease lasts unless it is renewed.");
         ttl.Required = true;
-        Option<string> owner = new("--owner") { Description = "Shown to others.", DefaultValueFactory = _ => $"{Environment.UserName}@{Environment.MachineName}" };
-        Command acquire = new("acquire", "Takes a lease, and writes its fencing token. Exit code 1: somebody else has it.") { Name, ttl, owner };
+        Option<string> owner = new("--owner") { Description = "The owner name that other clients see.", DefaultValueFactory = _ => $"{Environment.UserName}@{Environment.MachineName}" };
+        Command acquire = new("acquire", "Acquires a lease and prints its fencing token. Exits with code 1 if the lease is already held.") { Name, ttl, owner };
         acquire.SetAction(async (parsed, cancelled) =>
         {
-            // The .NET client gives back what it holds when it ends.
+            // Use HTTP, because the .NET client releases its leases when it is disposed.
             using SiloApi api = Connection.OpenHttp(parsed);
             JsonObject body = new()
             {
@@ -39,7 +42,7 @@ internal static class LeaseCommands
             }
             catch (CoordinatorException e) when (e.Code == ErrorCodes.LockNotAcquired)
             {
-                await Console.Error.WriteLineAsync($"coordctl: somebody else has {name}: \"coordctl why {name}\" says who, and for how long.");
+                await Console.Error.WriteLineAsync($"coordctl: {name} is already held. Run \"coordctl why {name}\" to see the holder and the remaining time.");
                 return ExitCode.No;
             }
         });
@@ -48,14 +51,14 @@ internal static class LeaseCommands
 
     private static Command Renew()
     {
-        Command renew = new("renew", "Holds it for its time again, from now on. Exit code 1: it is over.") { Name, Token };
+        Command renew = new("renew", "Restarts the lease's time to live. Exits with code 1 if the lease has ended.") { Name, Token };
         renew.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             TimeSpan ttl = await client.Leases.RenewAsync(parsed.GetRequiredValue(Name), parsed.GetRequiredValue(Token), cancelled);
             Console.WriteLine(Output.IsJson(parsed)
                 ? string.Create(CultureInfo.InvariantCulture, $"{{\"expiresInSeconds\":{ttl.TotalSeconds}}}")
-                : $"held for {Durations.Format(ttl)} more");
+                : $"expires in {Durations.Format(ttl)}");
             return ExitCode.Done;
         });
         return renew;
@@ -63,13 +66,13 @@ internal static class LeaseCommands
 
     private static Command Release()
     {
-        Command release = new("release", "Gives it back. Exit code 1: it was over.") { Name, Token };
+        Command release = new("release", "Releases the lease. Exits with code 1 if the lease had already ended.") { Name, Token };
         release.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             bool released = await client.Leases.ReleaseAsync(parsed.GetRequiredValue(Name), parsed.GetRequiredValue(Token), cancelled);
             if (!released)
-                await Console.Error.WriteLineAsync($"coordctl: that lease of {parsed.GetValue(Name)} was over already.");
+                await Console.Error.WriteLineAsync($"coordctl: that lease on {parsed.GetValue(Name)} had already ended.");
             return released ? ExitCode.Done : ExitCode.No;
         });
         return release;

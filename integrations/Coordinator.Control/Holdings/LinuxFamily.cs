@@ -4,7 +4,10 @@ using Coordinator.Grains;
 
 namespace Coordinator.Control;
 
-/// <summary>Whose parent ends becomes this program's own child, so that none is lost from sight.</summary>
+/// <summary>
+/// Tracks a command's descendants on Linux. This process becomes a subreaper, so orphaned descendants become its
+/// children and remain visible.
+/// </summary>
 internal sealed class LinuxFamily : UnixFamily
 {
     private const int SetChildSubreaper = 36;
@@ -16,7 +19,8 @@ internal sealed class LinuxFamily : UnixFamily
     private const int ForegroundField = 5;
     private const int StartField = 19;
 
-    // Whoever became this program, as a shell does by exec, may have had children: these are not the command's.
+    // A process that became coordctl through exec, such as a shell, may already have children. They do not belong to
+    // the command.
     private readonly HashSet<StartedProcess> _before;
 
     public LinuxFamily()

@@ -4,21 +4,21 @@ using System.Globalization;
 namespace Coordinator.Control;
 
 /// <summary>
-/// As ps lists it, on macOS. Whose parent ends becomes a child of the system's first process there. He is taken for one of the family
-/// if he is in this program's process group or the command's own, and was not there before.
+/// Tracks a command's descendants with ps, on macOS. Orphans become children of process 1 there. An orphan counts as a
+/// descendant if it is new and is in the process group of coordctl or of the command.
 /// </summary>
 internal sealed class ListedFamily : UnixFamily
 {
     private const int FirstProcess = 1;
 
-    /// <summary>What .NET adds to the number of the signal that has ended a program.</summary>
+    /// <summary>The offset that .NET adds to a signal number to form the exit code of a killed process.</summary>
     private const int EndedBySignal = 128;
 
     private readonly HashSet<StartedProcess> _before;
 
     public ListedFamily() => _before = [.. List().Select(one => one.Process)];
 
-    /// <summary>Each look starts a program.</summary>
+    /// <summary>Longer than the default, because each poll starts a process.</summary>
     public override TimeSpan LookInterval => TimeSpan.FromMilliseconds(200);
 
     public override IReadOnlyList<StartedProcess> Living(IReadOnlyCollection<StartedProcess> processes) =>
@@ -56,7 +56,7 @@ internal sealed class ListedFamily : UnixFamily
             })!;
             string answer = ps.StandardOutput.ReadToEnd();
             ps.WaitForExit();
-            // What is typed in the terminal ends it too.
+            // Retry if ps was killed, because Ctrl-C in the terminal reaches it too.
             if (ps.ExitCode <= EndedBySignal)
                 return answer;
         }

@@ -5,7 +5,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>"lock" and "elect": run a command while something is held.</summary>
+/// <summary>The "lock" and "elect" commands, which run a command while a grant is held.</summary>
 internal static class LockAndElectCommands
 {
     public const string NameVariable = "COORDINATOR_NAME";
@@ -17,13 +17,11 @@ internal static class LockAndElectCommands
     public static Command BuildLock(Signals signals)
     {
         Held held = new();
-        Option<bool> shared = new("--shared") { Description = "Beside other commands with --shared; one without it runs alone." };
-        Option<int?> limit = new("--limit") { Description = "A semaphore instead of a lock: so many commands at a time.", HelpName = "number" };
-        Option<TimeSpan?> atLeast = Durations.Option("--at-least", "Nobody else gets it before that, though the command has ended: for what several machines come to do at once, and one is to do. Then nobody waits for it unless --wait says so.");
+        Option<bool> shared = new("--shared") { Description = "Runs concurrently with other --shared commands. A command without --shared runs alone." };
+        Option<int?> limit = new("--limit") { Description = "Uses a semaphore instead of a lock, and allows this many commands at a time.", HelpName = "number" };
+        Option<TimeSpan?> atLeast = Durations.Option("--at-least", "The minimum time to hold the lock, even if the command exits sooner. Use it when several machines start a task together and only one should run it. With this option, --wait defaults to 0.");
         Command command = new(
-            Lock, $"Runs a command while a lock is held, and ends it if the lock is lost. It finds {NameVariable}, {FencingTokenVariable} and {FencingFloorVariable} in its environment. "
-            + "To end it from another terminal or program send SIGTERM: SIGINT counts as typed, which the command has got already. "
-            + "Exit codes: the command's own; 124: not free in time; 125: not run; 127: no such command; 137: the lock was lost.")
+            Lock, $"Runs a command while holding a lock, and kills the command if the lock is lost. The command's environment contains {NameVariable}, {FencingTokenVariable} and {FencingFloorVariable}. To stop it from another terminal or program, send SIGTERM. SIGINT is treated as Ctrl-C, which the command is assumed to have received already. Exit codes: the command's own; 124: not acquired in time; 125: not run; 127: command not found; 137: the lock was lost.")
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, shared, limit, atLeast,
         };
@@ -32,7 +30,7 @@ internal static class LockAndElectCommands
             string name = parsed.GetRequiredValue(held.Name);
             options = options with { AtLeastFor = parsed.GetValue(atLeast) ?? TimeSpan.Zero };
             if (parsed.GetValue(limit) is { } permits)
-                return parsed.GetValue(shared) ? throw new ArgumentException("--shared and --limit exclude each other.") : await client.Semaphores.AcquireAsync(name, permits, 1, options, cancelled);
+                return parsed.GetValue(shared) ? throw new ArgumentException("--shared and --limit cannot be used together.") : await client.Semaphores.AcquireAsync(name, permits, 1, options, cancelled);
             return parsed.GetValue(shared)
                 ? await client.ReaderWriterLocks.AcquireReadLockAsync(name, options, cancelled)
                 : await client.Locks.AcquireAsync(name, options, cancelled);
@@ -43,8 +41,8 @@ internal static class LockAndElectCommands
     public static Command BuildElect(Signals signals)
     {
         Held held = new();
-        Option<string> value = new("--value") { Description = "What the leader publishes, such as its address.", DefaultValueFactory = _ => Environment.MachineName };
-        Command command = new(Elect, "Campaigns, runs a command while it leads, and ends it if leadership is lost. Otherwise as lock.")
+        Option<string> value = new("--value") { Description = "The value that the leader publishes, such as its address.", DefaultValueFactory = _ => Environment.MachineName };
+        Command command = new(Elect, "Campaigns in an election, runs a command while it is the leader, and kills the command if leadership is lost. The environment and exit codes are the same as for lock.")
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, value,
         };
@@ -54,7 +52,8 @@ internal static class LockAndElectCommands
         return command;
     }
 
-    /// <param name="usualWait">Where nothing is said; null: as long as it takes.</param>
+    /// <summary>Acquires the grant and runs the command.</summary>
+    /// <param name="usualWait">The wait time if --wait is omitted, or null to wait without limit.</param>
     private static async Task<int> RunAsync(
         ParseResult parsed, Held held, Signals signals, Func<CoordinatorClient, AcquireOptions, Task<HoldingHandle>> acquire, TimeSpan? usualWait = null)
     {
@@ -70,9 +69,9 @@ internal static class LockAndElectCommands
     }
 
     public static Task TellLostAsync(LossReason why) =>
-        Console.Error.WriteLineAsync($"coordctl: it is held no longer, so the command was ended. {why.Text}".TrimEnd());
+        Console.Error.WriteLineAsync($"coordctl: the lock or leadership was lost, so the command was killed. {why.Text}".TrimEnd());
 
-    /// <summary>What a command finds in its environment.</summary>
+    /// <summary>Returns the environment variables for the command.</summary>
     public static Dictionary<string, string> VariablesOf(HoldingHandle handle) => new()
     {
         [NameVariable] = handle.Name,
@@ -80,8 +79,8 @@ internal static class LockAndElectCommands
         [FencingFloorVariable] = handle.Floor.ToString(CultureInfo.InvariantCulture),
     };
 
-    /// <summary>Who waits for as long as it takes waits for the cluster too.</summary>
-    /// <param name="acquire">Is told how long it may still wait.</param>
+    /// <summary>Acquires the grant, and retries while the cluster is unavailable until the wait time is over.</summary>
+    /// <param name="acquire">Receives the remaining wait time.</param>
     private static async Task<HoldingHandle> AcquireAsync(TimeSpan? wait, Func<TimeSpan, Task<HoldingHandle>> acquire)
     {
         long begun = Stopwatch.GetTimestamp();
@@ -94,32 +93,32 @@ internal static class LockAndElectCommands
             }
             catch (CoordinatorTimeoutException e) when (wait is null || (left = wait.Value - Stopwatch.GetElapsedTime(begun)) > TimeSpan.Zero)
             {
-                await Console.Error.WriteLineAsync($"coordctl: {e.Message} It is tried again.");
+                await Console.Error.WriteLineAsync($"coordctl: {e.Message} Retrying.");
             }
         }
     }
 
-    /// <summary>What both have.</summary>
+    /// <summary>The arguments and options that both commands share.</summary>
     private sealed class Held
     {
-        public Argument<string> Name { get; } = new("name") { Description = "What is taken." };
+        public Argument<string> Name { get; } = new("name") { Description = "The name to acquire." };
 
         public Argument<string[]> CommandLine { get; } = new("command")
         {
-            Description = "What is run, behind --, with its arguments.",
+            Description = "The command to run and its arguments, after --.",
             Arity = ArgumentArity.OneOrMore,
         };
 
-        public Option<TimeSpan?> Wait { get; } = Durations.Option("--wait", "How long to wait until it is free; 0: not at all. By default as long as it takes.");
+        public Option<TimeSpan?> Wait { get; } = Durations.Option("--wait", "How long to wait for the name. 0 tries once. By default, there is no limit.");
 
-        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl", "How long it stays held when this machine is cut off; by default 10 seconds.");
+        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl", "How long the name stays held if this machine loses its connection. The default is 10 seconds.");
 
-        public Option<string> Label { get; } = new("--label") { Description = "Shown to those who wait; by default the command's name.", DefaultValueFactory = _ => "" };
+        public Option<string> Label { get; } = new("--label") { Description = "A label that waiting clients see. The default is the command's name.", DefaultValueFactory = _ => "" };
 
         public AcquireOptions OptionsOf(ParseResult parsed, TimeSpan wait) => new()
         {
             Wait = wait,
-            // Without the arguments: they may be secret, and everybody who may see the holder sees the label.
+            // Omit the arguments. They may contain secrets, and every caller that can see the holder can see the label.
             Label = parsed.GetValue(Label) is { Length: > 0 } label ? label : Path.GetFileName(parsed.GetRequiredValue(CommandLine)[0]),
         };
     }

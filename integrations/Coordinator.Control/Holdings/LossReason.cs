@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Control;
 
-/// <summary>Learns from the client's log why something is held no longer: its events keep their meaning.</summary>
+/// <summary>Determines why a grant was lost by observing the client's log, whose event ids are stable.</summary>
 internal sealed class LossReason : ILoggerFactory, ILogger
 {
     private const int Connected = 4000;
@@ -13,7 +13,10 @@ internal sealed class LossReason : ILoggerFactory, ILogger
     private volatile string? _trouble;
     private volatile string? _loss;
 
-    /// <summary>What began it, where the cluster was not reached any more; empty: not known.</summary>
+    /// <summary>
+    /// The first connection error if the cluster became unreachable, otherwise the logged loss. Empty if the reason is
+    /// unknown.
+    /// </summary>
     public string Text => _trouble ?? _loss ?? "";
 
     public ILogger CreateLogger(string categoryName) => this;
@@ -42,6 +45,6 @@ internal sealed class LossReason : ILoggerFactory, ILogger
 
     public void Dispose()
     {
-        // Nothing is held.
+        // There is nothing to dispose.
     }
 }

@@ -1,20 +1,24 @@
 namespace Coordinator.Control;
 
 /// <summary>
-/// What a command has started, and what these have. Without the command itself, which may have ended, and without what is meant to
-/// stay: who has begun a session of his own, or on Windows left the job, is not one of them, nor is what he has started.
+/// The descendants of a command, excluding the command itself, which may have exited. A process that starts its own
+/// session, or leaves the job on Windows, is meant to keep running and is excluded with its descendants.
 /// </summary>
 internal abstract class ProcessFamily : IDisposable
 {
     public const int KillSignal = 9;
 
-    /// <summary>A switch in coordctl.runtimeconfig.json, by which Linux tries what macOS does.</summary>
+    /// <summary>
+    /// A switch in coordctl.runtimeconfig.json that makes Linux use the macOS implementation, for testing.
+    /// </summary>
     public const string AsOnMac = "Coordinator.Control.FindsProcessesAsOnMac";
 
-    /// <summary>How often to ask whether they live.</summary>
+    /// <summary>The interval at which to poll whether the processes are still running.</summary>
     public virtual TimeSpan LookInterval => TimeSpan.FromMilliseconds(20);
 
-    /// <summary>To be called before the command is started: what runs beside this program by then is not of its family.</summary>
+    /// <summary>
+    /// Starts tracking. Call this before the command starts, because processes that exist at this point are excluded.
+    /// </summary>
     public static ProcessFamily Begin()
     {
         if (OperatingSystem.IsWindows())
@@ -24,27 +28,33 @@ internal abstract class ProcessFamily : IDisposable
             : new ListedFamily();
     }
 
-    /// <param name="known">Members that were found before: where these come from may not be seen any more.</param>
+    /// <summary>Returns the command's running descendants.</summary>
+    /// <param name="known">Descendants that were found earlier, whose ancestry may no longer be visible.</param>
     public abstract IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known);
 
     public abstract IReadOnlyList<StartedProcess> Living(IReadOnlyCollection<StartedProcess> processes);
 
-    /// <summary>Whether the terminal sends what is typed to this program, and so to all that it runs.</summary>
+    /// <summary>
+    /// Returns whether coordctl is in the terminal's foreground process group, so that its children also receive
+    /// keyboard signals.
+    /// </summary>
     public abstract bool IsInForeground();
 
-    /// <summary>Whether it is in this program's own process group, which a terminal sends to.</summary>
+    /// <summary>
+    /// Returns whether the process is in coordctl's process group, which receives the terminal's signals.
+    /// </summary>
     public abstract bool IsInOwnGroup(int process);
 
-    /// <summary>Does nothing to a process that has ended.</summary>
+    /// <summary>Sends a signal. Does nothing if the process has exited.</summary>
     public abstract void Send(int process, int signal);
 
-    /// <summary>Ends what is left of those whose parents have ended: otherwise the system would keep their numbers.</summary>
-    /// <param name="command">Whose exit code is still to be read.</param>
+    /// <summary>Reaps orphaned descendants that have exited, so that they do not remain as zombies.</summary>
+    /// <param name="command">The command's process, which is skipped because its exit code is still needed.</param>
     public virtual void Reap(int command)
     {
     }
 
-    /// <summary>Also what they start meanwhile.</summary>
+    /// <summary>Kills all descendants, including those that start in the meantime.</summary>
     public void KillAll(int command)
     {
         HashSet<StartedProcess> killed = [];
@@ -55,5 +65,8 @@ internal abstract class ProcessFamily : IDisposable
     public abstract void Dispose();
 }
 
-/// <param name="Started">When, as the system says it: an id can be given out again, together with the start it can't.</param>
+/// <summary>Identifies a process.</summary>
+/// <param name="Started">
+/// The start time as the system reports it. A process id can be reused, but not together with the same start time.
+/// </param>
 internal readonly record struct StartedProcess(int Id, string Started);

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Coordinator.Control;
 
-/// <summary>By the parents, groups and sessions that the system lists.</summary>
+/// <summary>Finds descendants by the parents, process groups and sessions that the system lists.</summary>
 internal abstract class UnixFamily : ProcessFamily
 {
     public sealed override IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known)
@@ -19,7 +19,7 @@ internal abstract class UnixFamily : ProcessFamily
         }
         return [.. found.Where(one => !one.HasEnded).Select(one => one.Process)];
 
-        // The command may have begun a session itself.
+        // The command may have started its own session.
         bool IsOfThem(ListedProcess one) => one.Process.Id != command && SessionOf(one.Process.Id) is var its && (its == session || its == command);
     }
 
@@ -29,10 +29,11 @@ internal abstract class UnixFamily : ProcessFamily
 
     protected abstract IReadOnlyList<ListedProcess> List();
 
-    /// <summary>Whether its parent has ended, and was the command or of its family.</summary>
+    /// <summary>Returns whether the process was orphaned by the command or by one of its descendants.</summary>
     protected abstract bool IsOrphanOf(int command, ListedProcess process);
 
-    /// <returns>-1: it has ended.</returns>
+    /// <summary>Returns the session id of a process.</summary>
+    /// <returns>The id, or -1 if the process has exited.</returns>
     [DllImport("libc", EntryPoint = "getsid")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     protected static extern int SessionOf(int process);

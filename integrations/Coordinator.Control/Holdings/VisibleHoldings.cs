@@ -3,14 +3,16 @@ using HoldingKind = Coordinator.Contracts.HoldingKind;
 
 namespace Coordinator.Control;
 
-/// <summary>Holdings of several kinds, as far as the caller may see them.</summary>
+/// <summary>Reads grants of several kinds, limited to those that the caller is allowed to see.</summary>
 internal static class VisibleHoldings
 {
     private static readonly HoldingKind[] Kinds = [HoldingKind.Lock, HoldingKind.Semaphore, HoldingKind.Election, HoldingKind.Lease];
 
-    /// <summary>Reads one kind after the other. Those that the caller may not see are left out, and named on standard error.</summary>
-    /// <param name="kind">Null: all.</param>
-    /// <exception cref="CoordinatorException">He may see none of them.</exception>
+    /// <summary>
+    /// Reads each kind in turn. Kinds that the caller is not allowed to see are skipped and listed on standard error.
+    /// </summary>
+    /// <param name="kind">A single kind, or null for all kinds.</param>
+    /// <exception cref="CoordinatorException">The caller is not allowed to see any of the kinds.</exception>
     public static async Task<List<T>> ReadAsync<T>(
         CoordinatorClient client, HoldingKind? kind, Func<CoordinatorHoldings, Task<List<T>>> read)
     {
@@ -29,10 +31,13 @@ internal static class VisibleHoldings
             }
         }
         if (hidden.Count > 0)
-            await Console.Error.WriteLineAsync($"coordctl: left out, because you may not see them here: {string.Join(", ", hidden)}.");
+            await Console.Error.WriteLineAsync($"coordctl: omitted because you are not allowed to see them: {string.Join(", ", hidden)}.");
         return seen;
     }
 
-    /// <summary>Whoever shows no token is told that he is unknown, and not that he lacks a right.</summary>
+    /// <summary>
+    /// Returns whether the error means a missing permission. An anonymous caller gets Unauthenticated instead of
+    /// PermissionDenied.
+    /// </summary>
     public static bool IsHidden(CoordinatorException refusal) => refusal.Code is ErrorCodes.PermissionDenied or ErrorCodes.Unauthenticated;
 }

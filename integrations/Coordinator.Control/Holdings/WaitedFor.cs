@@ -2,10 +2,10 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>Which session waits for what, as far as the caller may see it.</summary>
+/// <summary>The names that each session waits for, limited to those that the caller is allowed to see.</summary>
 internal sealed class WaitedFor
 {
-    // Sessions have numbers of their own in each group.
+    // Session ids are unique only within a group.
     private readonly ILookup<(int Group, long SessionId), HoldingDescription> _waits;
 
     private WaitedFor(ILookup<(int Group, long SessionId), HoldingDescription> waits, bool isAll)
@@ -14,10 +14,13 @@ internal sealed class WaitedFor
         IsAll = isAll;
     }
 
-    /// <summary>False: there may be more, which the caller may not see.</summary>
+    /// <summary>False if there may be more waits that the caller is not allowed to see.</summary>
     public bool IsAll { get; }
 
-    /// <param name="prefixes">Where the caller may see something, the wider first; "" is everywhere.</param>
+    /// <summary>Reads the waits.</summary>
+    /// <param name="prefixes">
+    /// The prefixes for which the caller has permissions, wider prefixes first. An empty string stands for all names.
+    /// </param>
     public static async Task<WaitedFor> ReadAsync(CoordinatorClient client, IReadOnlyList<string> prefixes, CancellationToken cancelled)
     {
         List<((int Group, long SessionId) Session, HoldingDescription Holding)> waits = [];
@@ -41,7 +44,8 @@ internal sealed class WaitedFor
                 }
                 catch (CoordinatorException e) when (VisibleHoldings.IsHidden(e))
                 {
-                    // A grant is for some kinds only, or for keys: that this is not all is told below.
+                    // The permission may cover only other kinds or configuration keys. IsAll reports that the result is
+                    // incomplete.
                 }
             }
             isAll &= read.Contains("");

@@ -6,8 +6,8 @@ using Microsoft.Win32.SafeHandles;
 namespace Coordinator.Control;
 
 /// <summary>
-/// A job object that this program is in, and so all that it starts from then on. Invariant: whatever ends this program before the
-/// family is disposed of, Windows ends all of them too.
+/// Tracks descendants with a Windows job object that contains this process and everything that it starts. If this
+/// process exits for any reason before disposal, Windows kills all of them.
 /// </summary>
 internal sealed class WindowsFamily : ProcessFamily
 {
@@ -17,7 +17,9 @@ internal sealed class WindowsFamily : ProcessFamily
     private const uint KillOnClose = 0x2000;
     private const int MoreData = 234;
 
-    /// <summary>Two numbers: how many there are, and how many of them are listed.</summary>
+    /// <summary>
+    /// The size of the list's header, which holds the number of assigned processes and the number of listed processes.
+    /// </summary>
     private const int ListHeader = 8;
 
     private readonly SafeWaitHandle _job = CreateJobObject(0, null);
@@ -27,7 +29,7 @@ internal sealed class WindowsFamily : ProcessFamily
         Limit(BreakawayAllowed | KillOnClose);
         using Process self = Process.GetCurrentProcess();
         if (!AssignProcessToJobObject(_job, self.SafeHandle))
-            Console.Error.WriteLine($"coordctl: what the command leaves running won't be waited for: {new Win32Exception().Message}");
+            Console.Error.WriteLine($"coordctl: cannot wait for processes that the command leaves running: {new Win32Exception().Message}");
     }
 
     public override IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known) =>
@@ -35,7 +37,9 @@ internal sealed class WindowsFamily : ProcessFamily
 
     public override IReadOnlyList<StartedProcess> Living(IReadOnlyCollection<StartedProcess> processes) => [.. Members().Intersect(processes)];
 
-    /// <summary>Windows has no other signals than those that a console sends to all of its programs.</summary>
+    /// <summary>
+    /// Always true, because the only signals on Windows are those that a console sends to all of its processes.
+    /// </summary>
     public override bool IsInForeground() => true;
 
     public override bool IsInOwnGroup(int process) => true;
@@ -51,7 +55,7 @@ internal sealed class WindowsFamily : ProcessFamily
         }
         catch (Exception e) when (e is ArgumentException or InvalidOperationException)
         {
-            // It has ended.
+            // The process has already exited.
         }
     }
 
@@ -61,7 +65,10 @@ internal sealed class WindowsFamily : ProcessFamily
         _job.Dispose();
     }
 
-    /// <summary>Whoever gets the id of one that has ended and is in the job is one of the family too: so none needs a start.</summary>
+    /// <summary>
+    /// Lists the job's processes. Start times are unnecessary, because a process in the job that reuses an id is a
+    /// descendant too.
+    /// </summary>
     private IEnumerable<StartedProcess> Members()
     {
         byte[] list = new byte[ListHeader + 64 * nint.Size];

@@ -2,67 +2,74 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Control;
 
-/// <summary>What a command that a crontab has begun does next about its run, by what the cluster says of the job. A pure function.</summary>
+/// <summary>
+/// A pure function that decides the next step of a crontab invocation from the job's state in the cluster.
+/// </summary>
 internal static class CrontabPlan
 {
-    /// <summary>A run that kills its machine is not to go through all of them.</summary>
+    /// <summary>Limits restarts, so that a run that crashes its machine does not crash every machine in turn.</summary>
     public const int LossesMax = 3;
 
-    /// <param name="dueUnixMs">Of the run that it was begun for.</param>
-    /// <param name="stays">It waits for what becomes of a run elsewhere.</param>
+    /// <summary>Returns the next step.</summary>
+    /// <param name="dueUnixMs">The due time of the run that this invocation was started for.</param>
+    /// <param name="stays">Whether the invocation waits for the outcome of a run on another machine.</param>
     public static CrontabStep Next(JobInfo job, long dueUnixMs, bool stays)
     {
         PendingRun? pending = job.Pending;
         if (job.Paused && pending is not { AskedFor: true })
-            return new CrontabStep.End("It is paused. \"coordctl job resume\" ends that.");
+            return new CrontabStep.End("The job is paused. Run \"coordctl job resume\" to resume it.");
         if (job.Run is { } run)
         {
-            // Of machines that are ahead nobody may come again when it is due, and this run may have ended by then.
+            // This machine's clock is ahead. Wait until the due time, because the current run may have ended by then
+            // and no other machine may invoke the job again.
             long untilDueMs = dueUnixMs - (run.StartedUnixMs + run.StartedAgoUs / 1000);
             if (untilDueMs > 0)
                 return new CrontabStep.Wait(TimeSpan.FromMilliseconds(untilDueMs));
             bool isAskedFor = pending is { AskedFor: true } && pending.DueUnixMs == dueUnixMs;
             return isAskedFor || (stays && run.DueUnixMs == dueUnixMs)
                 ? new CrontabStep.Wait(null)
-                : new CrontabStep.End($"{run.Instance} has been running it for {Durations.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs))}.");
+                : new CrontabStep.End($"{run.Instance} has been running the job for {Durations.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs))}.");
         }
         if (!job.Paused && dueUnixMs > job.DueAfterUnixMs)
             return new CrontabStep.Start(dueUnixMs, Attempt: 1, Failures: 0);
         if (pending is null)
             return new CrontabStep.End(Describe(job));
         if (job.Runs.Count(run => run.DueUnixMs == pending.DueUnixMs && run.Outcome == RunOutcome.Lost) >= LossesMax)
-            return new CrontabStep.End($"{Describe(job)} That was {LossesMax} times, so it is not started again.") { IsTrouble = true };
+            return new CrontabStep.End($"{Describe(job)} The run was lost {LossesMax} times and will not be restarted.") { IsTrouble = true };
         if (pending.WaitUs == 0)
             return new CrontabStep.Start(pending.DueUnixMs, pending.Attempt, pending.Failures);
         TimeSpan wait = TimeSpan.FromMicroseconds(pending.WaitUs);
         return stays && pending.DueUnixMs == dueUnixMs
             ? new CrontabStep.Wait(wait)
-            : new CrontabStep.End($"{Describe(job)} It is tried again in {Durations.Format(wait)}.");
+            : new CrontabStep.End($"{Describe(job)} It will be retried in {Durations.Format(wait)}.");
     }
 
-    private static string Describe(JobInfo job) => job.Runs is not [var last, ..] ? "It has been started already."
+    private static string Describe(JobInfo job) => job.Runs is not [var last, ..] ? "The run has already been started."
         : last.Outcome switch
         {
-            RunOutcome.Succeeded => $"{last.Instance} has run it.",
-            RunOutcome.Failed => $"{last.Instance} has run it, and it has failed: {last.Message}.",
-            RunOutcome.Stopped => $"{last.Instance} has run it, and it was stopped: {last.Message}.",
-            RunOutcome.HandedOver => $"{last.Instance} has handed it over.",
-            _ => $"{last.Instance} ran it, and was lost.",
+            RunOutcome.Succeeded => $"The job ran successfully on {last.Instance}.",
+            RunOutcome.Failed => $"The job failed on {last.Instance}: {last.Message}.",
+            RunOutcome.Stopped => $"The job was stopped on {last.Instance}: {last.Message}.",
+            RunOutcome.HandedOver => $"{last.Instance} handed over the run.",
+            _ => $"The run on {last.Instance} was lost.",
         };
 }
 
 internal abstract record CrontabStep
 {
-    /// <param name="Failures">Of its earlier attempts.</param>
+    /// <summary>Start the run.</summary>
+    /// <param name="Failures">The number of failed earlier attempts.</param>
     public sealed record Start(long DueUnixMs, int Attempt, int Failures) : CrontabStep;
 
-    /// <param name="Time">After which something can be done; null: nobody knows.</param>
+    /// <summary>Wait and check again.</summary>
+    /// <param name="Time">The time until the next step is possible, or null if it is unknown.</param>
     public sealed record Wait(TimeSpan? Time) : CrontabStep;
 
-    /// <param name="Reason">Who has run it, for people.</param>
+    /// <summary>End the invocation.</summary>
+    /// <param name="Reason">A human-readable explanation, such as which instance ran the job.</param>
     public sealed record End(string Reason) : CrontabStep
     {
-        /// <summary>Somebody has to look.</summary>
+        /// <summary>Whether the outcome needs an operator's attention.</summary>
         public bool IsTrouble { get; init; }
     }
 }

@@ -5,20 +5,23 @@ using Coordinator.Hosting.Planning;
 namespace Coordinator.Control;
 
 /// <summary>
-/// The run that a crontab calls for on this machine, and perhaps on others: started here if it is due, and nobody else has started it. Which
-/// one is meant is said by this machine's clock, and when it begins by the cluster's. Invariant: what is called for by machines whose clocks
-/// show the same time of the schedule is one run.
+/// Handles one crontab invocation of a job, which other machines may invoke too. The run starts here if it is due and
+/// no other machine has started it.
 /// </summary>
-/// <param name="time">This machine's.</param>
-/// <param name="execute">Runs the command, and says how it ended.</param>
-/// <param name="tell">For people.</param>
+/// <remarks>
+/// This machine's clock selects the run, and the cluster's clock decides when it can start. Invocations that select the
+/// same scheduled time are a single run.
+/// </remarks>
+/// <param name="time">This machine's clock.</param>
+/// <param name="execute">Runs the command and returns its result.</param>
+/// <param name="tell">Prints a message for the user.</param>
 internal sealed class CrontabRun(
     CoordinatorClient client, string name, JobSchedule schedule, CrontabOptions options, TimeProvider time,
     Func<JobRun, int, Task<CrontabResult>> execute, Action<string> tell)
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>More than clocks should differ by.</summary>
+    /// <summary>More than the clocks should ever differ.</summary>
     private static readonly TimeSpan EarlyMax = TimeSpan.FromMinutes(3);
 
     private static readonly TimeSpan PatienceMax = TimeSpan.FromDays(30);
@@ -27,10 +30,11 @@ internal sealed class CrontabRun(
     private string? _trouble;
     private bool _isToldEarly;
 
+    /// <summary>Runs the job if it is this machine's turn.</summary>
     /// <returns>The exit code.</returns>
     public async Task<int> RunAsync(CancellationToken stopping)
     {
-        DateTimeOffset due = schedule.UpTo(_began) ?? throw new ArgumentException($"\"{schedule.Text}\" has not been due yet.");
+        DateTimeOffset due = schedule.UpTo(_began) ?? throw new ArgumentException($"The schedule \"{schedule.Text}\" has not been due yet.");
         DateTimeOffset? next = schedule.After(due);
         long version = await TryAsync(next, () => PutAsync(due, next, options.Restore, stopping), stopping);
         long dueMs = options.Now ? await AskAsync(next, stopping) : due.ToUnixTimeMilliseconds();
@@ -62,18 +66,19 @@ internal sealed class CrontabRun(
                 }
             }
         }
-        // The command has run: how it ended is what counts, whatever keeps it from being tried again.
+        // The command has already run, so return its exit code regardless of what prevented the retry.
         catch (Exception e) when (code is not null && e is OperationCanceledException or CoordinatorException or TimeoutException)
         {
-            tell($"{name}: it is not tried again here. {(e is OperationCanceledException ? "A signal has ended the wait." : e.Message)}");
+            tell($"{name}: the run will not be retried on this machine. {(e is OperationCanceledException ? "The wait was interrupted by a signal." : e.Message)}");
             return code.Value;
         }
     }
 
     /// <summary>
-    /// Until the cluster knows how the run ended, or the next one is due: this program's end would end its session, and the run would count as lost.
+    /// Reports the result and waits until the cluster has recorded it or the next run is due. Exiting earlier would
+    /// close the session, and the run would count as lost.
     /// </summary>
-    /// <param name="result">Null: nothing was run.</param>
+    /// <param name="result">The result, or null if nothing was run.</param>
     private async Task EndAsync(JobRun run, RunResult? result, DateTimeOffset? next, CancellationToken stopping)
     {
         if (result is null)
@@ -89,13 +94,14 @@ internal sealed class CrontabRun(
         Task told = run.ToldAsync(patience.Token);
         await told.WaitAsync(LookInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!told.IsCompleted)
-            tell($"{name}: the cluster has not heard yet how the run ended. It is told when it is back.");
+            tell($"{name}: the cluster has not recorded the run's result yet. Waiting for it to become available.");
         await told.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (told.IsCanceled)
-            tell($"{name}: the cluster has never heard how the run ended, so it counts as lost.");
+            tell($"{name}: the run's result could not be reported to the cluster, so the run counts as lost.");
     }
 
-    /// <returns>Null: not yet, or somebody was quicker.</returns>
+    /// <summary>Tries to start the run.</summary>
+    /// <returns>The run, or null if it cannot start yet or another machine started it first.</returns>
     private async Task<JobRun?> StartAsync(CrontabStep.Start step, long version, DateTimeOffset? next, CancellationToken stopping)
     {
         StartRun start = new()
@@ -119,7 +125,7 @@ internal sealed class CrontabRun(
             if (!_isToldEarly && time.GetUtcNow() - _began > EarlyMax)
             {
                 _isToldEarly = true;
-                tell($"{name}: the run for {scheduledFor:yyyy-MM-dd HH:mm} is not due yet by the cluster's clock: this machine's is ahead. It waits.");
+                tell($"{name}: the run for {scheduledFor:yyyy-MM-dd HH:mm} is not due yet by the cluster's clock, so this machine's clock is ahead. Waiting.");
             }
             await Task.Delay(LookInterval, time, stopping);
             return null;
@@ -161,11 +167,11 @@ internal sealed class CrontabRun(
         JobInfo? job = await client.Jobs.ReadAsync(name, stopping);
         return new CoordinatorException(
             refusal.Code,
-            $"{name} has had another schedule since {TimeText.Format(DateTimeOffset.FromUnixTimeMilliseconds(job?.ScheduleSinceUnixMs ?? 0))}: \"{job?.Schedule}\", and not \"{schedule.Text}\" any more. "
-            + "Change this machine's crontab, or put this schedule back with --restore.");
+            $"The schedule of {name} was changed from \"{schedule.Text}\" to \"{job?.Schedule}\" at {TimeText.Format(DateTimeOffset.FromUnixTimeMilliseconds(job?.ScheduleSinceUnixMs ?? 0))}. Update this machine's crontab, or restore this schedule with --restore.");
     }
 
-    /// <returns>When the run is due that was asked for.</returns>
+    /// <summary>Requests a manual run.</summary>
+    /// <returns>The due time of that run.</returns>
     private async Task<long> AskAsync(DateTimeOffset? next, CancellationToken stopping)
     {
         long before = (await ReadAsync(next, stopping)).DueAfterUnixMs;
@@ -174,7 +180,8 @@ internal sealed class CrontabRun(
         {
             due = await TryAsync<long?>(next, async () =>
             {
-                // Looked for first: it may have been asked for though no answer came, and somebody may have started it since.
+                // Check first. An earlier request may have succeeded without a response, and another machine may have
+                // started the run since.
                 JobInfo job = await ReadAsync(next, stopping);
                 if (job.Pending is { AskedFor: true } pending)
                     return pending.DueUnixMs;
@@ -190,16 +197,20 @@ internal sealed class CrontabRun(
     private async Task<JobInfo> ReadAsync(DateTimeOffset? next, CancellationToken stopping) =>
         await TryAsync(next, () => client.Jobs.ReadAsync(name, stopping), stopping) ?? throw Refusal.Of(ErrorCode.JobNotFound, "");
 
-    /// <summary>Nobody has the run, and the lock isn't free: its last holder may have died just now.</summary>
+    /// <summary>
+    /// Waits when the job has no run but its lock is unavailable, which happens if the last holder has just died.
+    /// </summary>
     private async Task WaitForLockAsync(CancellationToken stopping)
     {
         HoldingDescription? held = await client.Locks.DescribeAsync(name, stopping);
         if (held is { Holders: [var holder, ..] } && (await client.Jobs.ReadAsync(name, stopping))?.Run is null)
-            throw new LockNotAcquiredException(name, $"{name} is not run: {holder.SessionMetadata} holds the lock of that name, and not for a run.", held);
+            throw new LockNotAcquiredException(name, $"Cannot run {name}: {holder.SessionMetadata} holds the lock of that name for something other than a run.", held);
         await Task.Delay(LookInterval, time, stopping);
     }
 
-    /// <summary>While the cluster is away, tries until the next run is due: then that one is called for.</summary>
+    /// <summary>
+    /// Retries while the cluster is unavailable, until the next run is due and a new invocation takes over.
+    /// </summary>
     private async Task<T> TryAsync<T>(DateTimeOffset? next, Func<Task<T>> ask, CancellationToken stopping)
     {
         while (true)
@@ -208,11 +219,11 @@ internal sealed class CrontabRun(
             {
                 return await ask();
             }
-            // All that is asked here can be asked twice.
+            // All of these requests are safe to retry.
             catch (Exception e) when (e is CoordinatorTimeoutException or CoordinatorOutcomeUnknownException && (next is null || time.GetUtcNow() < next))
             {
                 if (e.Message != _trouble)
-                    tell($"{e.Message} It is tried again.");
+                    tell($"{e.Message} Retrying.");
                 _trouble = e.Message;
                 await Task.Delay(LookInterval, time, stopping);
             }
@@ -220,12 +231,16 @@ internal sealed class CrontabRun(
     }
 }
 
-/// <param name="IsAgainIfLost">If its machine dies, another one that waits starts it again.</param>
-/// <param name="Restore">This schedule takes the place of the one that has replaced it.</param>
-/// <param name="Now">Beside the schedule.</param>
-/// <param name="IsVerbose">It tells too why there is nothing to do: cron would mail that from all machines but one.</param>
+/// <summary>The options of a crontab invocation.</summary>
+/// <param name="IsAgainIfLost">Whether a waiting machine restarts the run if its machine dies.</param>
+/// <param name="Restore">Whether this schedule overrides the schedule that replaced it.</param>
+/// <param name="Now">Whether to run once now, outside the schedule.</param>
+/// <param name="IsVerbose">
+/// Whether to explain why nothing runs here. Cron would mail that output from all machines but one.
+/// </param>
 internal sealed record CrontabOptions(bool IsAgainIfLost = false, bool Restore = false, bool Now = false, bool IsVerbose = false);
 
-/// <param name="Code">Of the command.</param>
-/// <param name="Result">Null: nothing was run, and another machine may do it.</param>
+/// <summary>The result of one attempt.</summary>
+/// <param name="Code">The command's exit code.</param>
+/// <param name="Result">The outcome, or null if nothing was run and another machine can take the run.</param>
 internal sealed record CrontabResult(int Code, RunResult? Result);

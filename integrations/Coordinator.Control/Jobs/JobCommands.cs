@@ -3,16 +3,16 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>Scheduled jobs: what there is, and to run, pause, resume and remove one.</summary>
+/// <summary>The commands that list, run, pause, resume and remove scheduled jobs.</summary>
 internal static class JobCommands
 {
     private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletion.Jobs } };
 
     public static Command List()
     {
-        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Only names that begin with it." };
-        Option<bool> all = new("--all") { Description = "Those too that no instance has any more." };
-        Command jobs = new("jobs", "Scheduled jobs: when each runs next, and how its last run ended.") { prefix, all };
+        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Shows only names that begin with this prefix." };
+        Option<bool> all = new("--all") { Description = "Also shows jobs that no instance registers anymore." };
+        Command jobs = new("jobs", "Lists scheduled jobs, with each job's next run and last result.") { prefix, all };
         jobs.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -26,19 +26,19 @@ internal static class JobCommands
         return jobs;
     }
 
-    public static Command Build(Signals signals) => new("job", "One scheduled job: what it does, and to run, pause, resume or remove it.")
+    public static Command Build(Signals signals) => new("job", "Shows, runs, pauses, resumes or removes a scheduled job.")
     {
         JobRunCommand.Build(signals),
         Show(),
         RunNow(),
-        Change("pause", "No run is started until it is resumed. One that is going on goes on.", (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
-        Change("resume", "Runs it by its schedule again. What was due meanwhile is not made up for.", (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
-        Change("remove", "Forgets it with its past runs, if no instance has it any more.", (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
+        Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.", (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
+        Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.", (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
+        Change("remove", "Removes the job and its run history, if no instance registers it anymore.", (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
     };
 
     private static Command Show()
     {
-        Command show = new("show", "Its schedule, its last 20 runs, and who can run it. Exit code 1: there is no such job.") { Name };
+        Command show = new("show", "Shows the job's schedule, its last 20 runs and its instances. Exits with code 1 if the job does not exist.") { Name };
         show.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -55,14 +55,14 @@ internal static class JobCommands
 
     private static Command RunNow()
     {
-        Command run = new("run-now", "Runs it once beside its schedule, as soon as an instance can start it.") { Name };
+        Command run = new("run-now", "Runs the job once outside its schedule, as soon as an instance can start it.") { Name };
         run.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             string name = parsed.GetRequiredValue(Name);
             if (await client.Jobs.GetAsync(name, cancelled) is { InstanceCount: 0 })
             {
-                await Console.Error.WriteLineAsync($"coordctl: no instance is there that could run {name}. If a crontab has it, run its line with --now.");
+                await Console.Error.WriteLineAsync($"coordctl: no instance is available to run {name}. If the job is in a crontab, run its command line with --now.");
                 return ExitCode.No;
             }
             return await client.Jobs.RunNowAsync(name, cancelled) ? ExitCode.Done : await TellMissingAsync(parsed);
@@ -83,7 +83,7 @@ internal static class JobCommands
 
     private static async Task<int> TellMissingAsync(ParseResult parsed)
     {
-        await Console.Error.WriteLineAsync($"coordctl: there is no job {parsed.GetValue(Name)}.");
+        await Console.Error.WriteLineAsync($"coordctl: job {parsed.GetValue(Name)} does not exist.");
         return ExitCode.No;
     }
 
@@ -92,15 +92,15 @@ internal static class JobCommands
         Console.WriteLine(Output.Printable($"{job.Name} ({job.Schedule})"));
         Console.WriteLine(Output.Printable($"  next run: {NextOf(job)}"));
         if (job.Run is { } run)
-            Console.WriteLine(Output.Printable($"  {run.Instance} has been running it for {Durations.Format(run.Duration)}, token {run.FencingToken}"));
-        Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {Durations.Format(ago)} ago" : "  it has never succeeded");
+            Console.WriteLine(Output.Printable($"  running on {run.Instance} for {Durations.Format(run.Duration)}, token {run.FencingToken}"));
+        Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {Durations.Format(ago)} ago" : "  last success: never");
         if (job.InstanceCount > 0)
             Console.WriteLine(Output.Printable($"  instances: {string.Join(", ", job.Instances)}"));
         if (job.Runs.Count > 0)
         {
             Output.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
             [
-                TimeText.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", asked for" : "")}", OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,
+                TimeText.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}", OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,
             ]));
         }
     }
@@ -116,7 +116,7 @@ internal static class JobCommands
 
     private static string NextOf(JobDescription job) =>
         job.Pending is { } pending && (pending.IsAskedFor || !job.IsPaused)
-            ? $"{(pending.IsAskedFor ? "asked for" : $"attempt {pending.Attempt}")}{(pending.Wait > TimeSpan.Zero ? $" in {Durations.Format(pending.Wait)}" : "")}"
+            ? $"{(pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}")}{(pending.Wait > TimeSpan.Zero ? $" in {Durations.Format(pending.Wait)}" : "")}"
         : job.IsPaused ? "paused"
         : job.NextDue is { } next ? TimeText.Format(next)
         : "unknown";

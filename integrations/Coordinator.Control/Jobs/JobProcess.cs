@@ -4,15 +4,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Control;
 
-/// <summary>The command of a job: one attempt, and what the cluster is told of its end.</summary>
-/// <param name="isAgainIfLost">Another machine starts the run again if this one is lost; so it does if this one shuts down.</param>
-/// <param name="killDelay">From the end of its time, when it is told to stop, until it is killed.</param>
+/// <summary>Runs one attempt of a job's command and determines the result to report to the cluster.</summary>
+/// <param name="isAgainIfLost">Whether another machine restarts the run if this machine is lost or shuts down.</param>
+/// <param name="killDelay">The delay between the stop signal at the time limit and killing the command.</param>
 internal sealed class JobProcess(
     IReadOnlyList<string> command, Signals signals, LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
 {
     private static readonly TimeSpan RetryDelayMax = TimeSpan.FromDays(1);
 
-    /// <param name="failures">Of earlier attempts.</param>
+    /// <summary>Runs the command.</summary>
+    /// <param name="failures">The number of failed earlier attempts.</param>
     public async Task<CrontabResult> RunAsync(JobRun run, int failures)
     {
         Dictionary<string, string> variables = LockAndElectCommands.VariablesOf(run);
@@ -34,11 +35,11 @@ internal sealed class JobProcess(
             null => new CrontabResult(ExitCode.NotFound, null),
             _ when run.LostToken.IsCancellationRequested => new CrontabResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
             0 when !over.IsCancellationRequested => new CrontabResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
-            // Whoever has sent it wants no other attempt here, though the time was over too.
+            // After an external signal, do not retry on this machine, even if the time limit was also reached.
             _ when signals.HasCome => new CrontabResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
                 ? new RunResult { Outcome = RunOutcome.HandedOver }
-                : new RunResult { Outcome = RunOutcome.Stopped, Message = "a signal has stopped it" }),
-            _ when over.IsCancellationRequested => Fail(code.Value, RunOutcome.Stopped, $"its time limit of {Durations.Format(limit!.Value)} was over", failures),
+                : new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped by a signal" }),
+            _ when over.IsCancellationRequested => Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {Durations.Format(limit!.Value)}", failures),
             _ => Fail(code.Value, RunOutcome.Failed, $"exit code {code}", failures),
         };
     }
@@ -51,6 +52,8 @@ internal sealed class JobProcess(
         return new CrontabResult(FailureOf(code), result);
     }
 
-    /// <summary>A command that ended well after all, though it was told to stop, has not done all that it should.</summary>
+    /// <summary>
+    /// Returns a failure code. A command that was stopped did not finish its work, even if it exited with 0.
+    /// </summary>
     private static int FailureOf(int code) => code == ExitCode.Done ? ExitCode.NotAcquired : code;
 }

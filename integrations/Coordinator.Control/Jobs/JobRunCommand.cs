@@ -4,7 +4,9 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Control;
 
-/// <summary>"job run": what a crontab has on several machines, and one of them runs.</summary>
+/// <summary>
+/// The "job run" command, which is listed in the crontabs of several machines and runs on one of them.
+/// </summary>
 internal static class JobRunCommand
 {
     public const string Run = "run";
@@ -14,37 +16,35 @@ internal static class JobRunCommand
     private const string StartAgain = "start-again";
     private const string GiveUp = "give-up";
 
-    /// <summary>Then what heeds no SIGTERM is killed.</summary>
+    /// <summary>A command that ignores SIGTERM is killed after this delay.</summary>
     private static readonly TimeSpan KillDelay = TimeSpan.FromSeconds(30);
 
     public static Command Build(Signals signals)
     {
-        Argument<string> name = new("name") { Description = "The job's.", CompletionSources = { NameCompletion.Jobs } };
-        Argument<string[]> commandLine = new("command") { Description = "What is run, behind --, with its arguments.", Arity = ArgumentArity.OneOrMore };
+        Argument<string> name = new("name") { Description = "The job's name.", CompletionSources = { NameCompletion.Jobs } };
+        Argument<string[]> commandLine = new("command") { Description = "The command to run and its arguments, after --.", Arity = ArgumentArity.OneOrMore };
         Option<string> schedule = new("--schedule")
         {
-            Description = $"When it is due, as the crontab has it: {JobSchedule.Examples}.",
+            Description = $"The schedule, which must match the crontab entry. Examples: {JobSchedule.Examples}.",
             HelpName = "cron",
             Required = true,
         };
-        Option<string?> zone = new("--time-zone") { Description = "Of the schedule, such as Europe/Berlin; by default this machine's, as a crontab has it.", HelpName = "name" };
+        Option<string?> zone = new("--time-zone") { Description = "The schedule's time zone, such as Europe/Berlin. The default is this machine's time zone, as in cron.", HelpName = "name" };
         Option<string> ifLost = new("--if-lost")
         {
-            Description = $"If the machine that runs it dies or shuts down: {GiveUp}, or {StartAgain} on another one. Then the others wait until it is done.",
+            Description = $"What to do if the machine that runs the job dies or shuts down: {GiveUp}, or {StartAgain} on another machine. With {StartAgain}, the other machines wait until the run has finished.",
             DefaultValueFactory = _ => GiveUp,
         };
         ifLost.AcceptOnlyFromAmong(GiveUp, StartAgain);
-        Option<int> retries = new("--retries") { Description = "How often it is tried again if the command fails.", HelpName = "number" };
-        Option<TimeSpan?> retryDelay = Durations.Option("--retry-delay", "Before the first retry; twice as long before each further one, at most a day. By default 1 minute.");
-        Option<TimeSpan?> limit = Durations.Option("--time-limit", "Then the command gets SIGTERM, and counts as failed.", "30m or 2h");
-        Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long the run stays this machine's when it is cut off; by default 10 seconds.");
-        Option<bool> now = new("--now") { Description = "Once now, beside the schedule." };
-        Option<bool> restore = new("--restore") { Description = "Puts this schedule back, if another one has replaced it." };
-        Option<bool> verbose = new("--verbose") { Description = "Tells on standard error why there is nothing to do here: who runs it, or that it is paused. Cron would mail that." };
+        Option<int> retries = new("--retries") { Description = "The number of retries if the command fails.", HelpName = "number" };
+        Option<TimeSpan?> retryDelay = Durations.Option("--retry-delay", "The delay before the first retry. It doubles for each further retry, up to one day. The default is 1 minute.");
+        Option<TimeSpan?> limit = Durations.Option("--time-limit", "The time after which the command receives SIGTERM and counts as failed.", "30m or 2h");
+        Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds.");
+        Option<bool> now = new("--now") { Description = "Runs the job once now, outside the schedule." };
+        Option<bool> restore = new("--restore") { Description = "Restores this schedule if another schedule has replaced it." };
+        Option<bool> verbose = new("--verbose") { Description = "Explains on standard error why nothing runs here: another machine runs the job, or it is paused. Cron would mail this output." };
         Command command = new(
-            Run, "Runs a command when it is due, on one of the machines whose crontabs have this line. It finds "
-            + $"{LockAndElectCommands.NameVariable}, {LockAndElectCommands.FencingTokenVariable}, {ScheduledForVariable} and {AttemptVariable} in its environment. "
-            + "Exit codes: the command's own; 0 too where another machine runs it; 124: somebody holds the job's lock; 125: not run; 127: no such command; 137: the lock was lost.")
+            Run, $"Runs a command when it is due, on one of the machines whose crontabs contain this line. The command's environment contains {LockAndElectCommands.NameVariable}, {LockAndElectCommands.FencingTokenVariable}, {ScheduledForVariable} and {AttemptVariable}. Exit codes: the command's own; also 0 if another machine runs it; 124: another client holds the job's lock; 125: not run; 127: command not found; 137: the lock was lost.")
         {
             name, commandLine, schedule, zone, ifLost, retries, retryDelay, limit, ttl, now, restore, verbose,
         };
@@ -64,7 +64,7 @@ internal static class JobRunCommand
         return command;
     }
 
-    /// <summary>The same in all machines' words.</summary>
+    /// <summary>Returns a name for the time zone that is the same on all operating systems.</summary>
     internal static string ZoneOf(TimeZoneInfo local) =>
         local is { BaseUtcOffset.Ticks: 0, SupportsDaylightSavingTime: false } && local.Id.Contains("UTC", StringComparison.OrdinalIgnoreCase) ? "UTC"
         : !local.HasIanaId && TimeZoneInfo.TryConvertWindowsIdToIanaId(local.Id, out string? id) ? id

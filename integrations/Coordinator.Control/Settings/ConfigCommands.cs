@@ -9,7 +9,7 @@ using Coordinator.Installation.Operator;
 
 namespace Coordinator.Control;
 
-/// <summary>"config": all that is done with settings.</summary>
+/// <summary>The "config" command and its subcommands for settings.</summary>
 internal static class ConfigCommands
 {
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
@@ -18,35 +18,38 @@ internal static class ConfigCommands
 
     private static readonly JsonDocumentOptions AsInAppSettings = new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
 
-    private static readonly Option<long?> AtRevision = new("--revision") { Description = "As it was then; by default as it is now.", HelpName = "number" };
+    private static readonly Option<long?> AtRevision = new("--revision") { Description = "Reads the state at this revision instead of the current state.", HelpName = "number" };
 
-    private static readonly Option<ReadTime?> At = TimeOptions.Make("--at", "As it was at that time.");
+    private static readonly Option<ReadTime?> At = TimeOptions.Make("--at", "Reads the state at this time.");
 
     private static readonly Option<long?> IfVersion = new("--if-version")
     {
-        Description = "Only if the key is at this version; 0: only if it doesn't exist.",
+        Description = "Succeeds only if the key has this version. 0 requires that the key does not exist.",
         HelpName = "number",
     };
 
-    public static Command Build() => new("config", "Settings: read, change, follow, compare, roll back, import, export and release.")
+    public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
         Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
         TransferCommands.Import(), TransferCommands.Export(), ReleaseCommands.Release(), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List(),
         ReleaseCommands.Instances(),
     };
 
-    /// <summary>The one that is named, or was in force at the time that is; null: neither is.</summary>
+    /// <summary>
+    /// Returns the revision from --revision, or the revision that was current at --at. Returns null if neither is
+    /// specified.
+    /// </summary>
     private static async Task<long?> RevisionAsync(ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
     {
         if (parsed.GetValue(AtRevision) is not null && parsed.GetValue(At) is not null)
-            throw new ArgumentException("Either --revision or --at, not both.");
+            throw new ArgumentException("--revision and --at cannot be used together.");
         return TimeOptions.Read(parsed, At) is { } at ? await client.Configuration.FindRevisionAsync(at, name, cancelled) : parsed.GetValue(AtRevision);
     }
 
     private static Command Get()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Command get = new("get", "Writes the value as it is, byte by byte.") { key, AtRevision, At };
+        Command get = new("get", "Prints a key's value as raw bytes.") { key, AtRevision, At };
         get.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -54,7 +57,7 @@ internal static class ConfigCommands
                 parsed.GetRequiredValue(key), new ReadOptions { Revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(key), cancelled) }, cancelled);
             if (entry is null)
             {
-                await Console.Error.WriteLineAsync($"coordctl: there is no key {parsed.GetValue(key)}.");
+                await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
                 return ExitCode.No;
             }
             if (Output.IsJson(parsed))
@@ -64,7 +67,7 @@ internal static class ConfigCommands
             }
             await using Stream output = Console.OpenStandardOutput();
             await output.WriteAsync(entry.Value, cancelled);
-            // So that the next prompt has a line of its own; programs get the value alone.
+            // In a terminal, end the line before the next prompt. Redirected output contains only the value.
             if (!Console.IsOutputRedirected)
                 Console.WriteLine();
             return ExitCode.Done;
@@ -75,33 +78,33 @@ internal static class ConfigCommands
     private static Command Put()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Argument<string?> value = new("value") { Description = "Without one, it is read from --file or the standard input. One that begins with - goes behind --.", Arity = ArgumentArity.ZeroOrOne };
-        Option<string?> file = new("--file") { Description = "A file with the value, taken byte by byte.", HelpName = "file" };
-        Option<string?> type = new("--type") { Description = "Its media type; by default that of text, or of bytes that are none.", HelpName = "type" };
-        Option<bool> isText = new("--text") { Description = "An application has it as text, also where it is JSON: it is stored as a string of JSON." };
+        Argument<string?> value = new("value") { Description = "The value. If it is omitted, it is read from --file or standard input. Put a value that begins with - after --.", Arity = ArgumentArity.ZeroOrOne };
+        Option<string?> file = new("--file") { Description = "A file whose bytes are stored as the value.", HelpName = "file" };
+        Option<string?> type = new("--type") { Description = "The value's media type. The default is text/plain for valid UTF-8, otherwise application/octet-stream.", HelpName = "type" };
+        Option<bool> isText = new("--text") { Description = "Stores the value as a JSON string, so that applications read it as text even if it looks like JSON." };
         Option<string?> encoding = InputText.EncodingOption();
-        Command put = new("put", "Sets a value.") { key, value, file, type, isText, encoding, IfVersion };
+        Command put = new("put", "Sets a key's value.") { key, value, file, type, isText, encoding, IfVersion };
         put.SetAction(async (parsed, cancelled) =>
         {
             if (parsed.GetValue(value) is not null && parsed.GetValue(file) is not null)
-                throw new ArgumentException("Either a value or --file, not both.");
+                throw new ArgumentException("A value and --file cannot be used together.");
             if (parsed.GetValue(isText) && parsed.GetValue(type) is not null)
-                throw new ArgumentException("Either --text or --type, not both.");
+                throw new ArgumentException("--text and --type cannot be used together.");
             byte[] bytes = parsed.GetValue(value) is { } given
                 ? StrictUtf8.GetBytes(given)
                 : InputText.Decode(parsed.GetValue(file) is { } path ? await File.ReadAllBytesAsync(path, cancelled) : await ReadInputAsync(cancelled), parsed.GetValue(encoding));
             if (parsed.GetValue(isText))
             {
-                string text = TextDecoder.Decode(bytes) ?? throw new ArgumentException("The value is no text.");
+                string text = TextDecoder.Decode(bytes) ?? throw new ArgumentException("The value is not valid UTF-8 or UTF-16 text.");
                 bytes = JsonSerializer.SerializeToUtf8Bytes(parsed.GetValue(value) is null ? TextDecoder.WithoutLineEnd(text) : text, Readable);
             }
             PutOptions options = new() { ContentType = parsed.GetValue(type) ?? (parsed.GetValue(isText) ? "application/json" : Utf8.IsValid(bytes) ? "text/plain; charset=utf-8" : "application/octet-stream") };
             if (parsed.GetValue(IfVersion) is { } version)
                 options = version == 0 ? options with { MustNotExist = true } : options with { ExpectedVersion = version };
             if (parsed.GetValue(type) is null && InputText.IsInCodePage(bytes))
-                await Console.Error.WriteLineAsync("coordctl: the value is neither UTF-8 nor UTF-16, so no application has it as a setting. If it is text, say what it is in, such as --encoding windows-1252.");
+                await Console.Error.WriteLineAsync("coordctl: the value is neither UTF-8 nor UTF-16, so applications cannot read it as a setting. If it is text, specify its encoding, for example --encoding windows-1252.");
             if (JsonProblem(bytes, options.ContentType ?? "") is { } problem)
-                await Console.Error.WriteLineAsync($"coordctl: the value looks like JSON, and is none: {problem} It is stored as it is, and applications that read it go on with the former one.");
+                await Console.Error.WriteLineAsync($"coordctl: the value looks like JSON but is invalid: {problem} It is stored unchanged, and applications that read it keep the previous value.");
             await using CoordinatorClient client = Connection.Open(parsed);
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
             if (Output.IsJson(parsed))
@@ -113,7 +116,9 @@ internal static class ConfigCommands
         return put;
     }
 
-    /// <summary>Null: it is JSON as settings have it, or was never meant to be.</summary>
+    /// <summary>
+    /// Returns the parse error, or null if the value is valid settings JSON or is not meant to be JSON.
+    /// </summary>
     private static string? JsonProblem(byte[] value, string contentType)
     {
         bool isDeclared = contentType.Contains("json", StringComparison.OrdinalIgnoreCase);
@@ -133,9 +138,9 @@ internal static class ConfigCommands
     private static async Task<byte[]> ReadInputAsync(CancellationToken cancelled) =>
         await StandardInput.ReadAsync(cancelled) is { Length: > 0 } value
             ? value
-            // What a pipe leaves whose first command has failed.
+            // Empty input usually means that an earlier command in the pipeline failed.
             : throw new ArgumentException(
-                "Nothing came in on the standard input, so nothing was changed. For an empty value say \"\"; one that begins with - goes behind --.");
+                "Standard input was empty, so nothing was changed. To store an empty value, pass \"\". Put a value that begins with - after --.");
 
     private static Command Remove()
     {
@@ -147,7 +152,7 @@ internal static class ConfigCommands
             bool existed = await client.Configuration.DeleteAsync(
                 parsed.GetRequiredValue(key), new DeleteOptions { ExpectedVersion = parsed.GetValue(IfVersion) }, cancelled);
             if (!existed)
-                await Console.Error.WriteLineAsync($"coordctl: there is no key {parsed.GetValue(key)}.");
+                await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
             return existed ? ExitCode.Done : ExitCode.No;
         });
         return remove;
@@ -155,7 +160,7 @@ internal static class ConfigCommands
 
     private static Command List()
     {
-        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Only keys that begin with it.", CompletionSources = { NameCompletion.Keys } };
+        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Lists only keys that begin with this prefix.", CompletionSources = { NameCompletion.Keys } };
         Command list = new("ls", "Lists keys and their values.") { prefix, AtRevision, At };
         list.SetAction(async (parsed, cancelled) =>
         {
@@ -175,7 +180,7 @@ internal static class ConfigCommands
             if (entries.Count == 0)
             {
                 string nearby = revision is null ? await NearbyPrefixes.DescribeAsync(client.Configuration, parsed.GetRequiredValue(prefix), cancelled) : "";
-                await Console.Error.WriteLineAsync($"coordctl: there is no key that begins with \"{parsed.GetValue(prefix)}\". {nearby}".TrimEnd());
+                await Console.Error.WriteLineAsync($"coordctl: no key begins with \"{parsed.GetValue(prefix)}\". {nearby}".TrimEnd());
             }
             Output.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
             [

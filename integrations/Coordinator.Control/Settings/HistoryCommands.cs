@@ -4,16 +4,16 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>What settings were, become and were again: "config watch", "history", "diff" and "rollback".</summary>
+/// <summary>The commands for the history of settings: "config watch", "history", "diff" and "rollback".</summary>
 internal static class HistoryCommands
 {
     private const int TriesMax = 8;
 
     public static Command Watch()
     {
-        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Only keys that begin with it.", CompletionSources = { NameCompletion.Keys } };
-        Option<long?> from = new("--from") { Description = "The first revision to tell of; by default the next one.", HelpName = "revision" };
-        Command watch = new("watch", "Tells of each change, until it is stopped.") { prefix, from };
+        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Watches only keys that begin with this prefix.", CompletionSources = { NameCompletion.Keys } };
+        Option<long?> from = new("--from") { Description = "The first revision to print. The default is the next revision.", HelpName = "revision" };
+        Command watch = new("watch", "Prints each change until you stop the command.") { prefix, from };
         watch.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -31,8 +31,8 @@ internal static class HistoryCommands
     public static Command History()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Only what it was at that time."), since = TimeOptions.Make("--since", "Only changes from then on.");
-        Command history = new("history", "What a key was, as far back as the cluster keeps it; the oldest first. Exit code 1: nothing is known of it.") { key, at, since };
+        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows only the value at this time."), since = TimeOptions.Make("--since", "Shows only changes since this time.");
+        Command history = new("history", "Shows a key's retained history, oldest first. Exits with code 1 if there is none.") { key, at, since };
         history.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -57,7 +57,7 @@ internal static class HistoryCommands
             }
             else
             {
-                await Console.Error.WriteLineAsync($"coordctl: there is no key {parsed.GetValue(key)}, and no change of it {((parsed.GetValue(at) ?? parsed.GetValue(since)) is null ? "as far back as the cluster keeps" : "is known of that time")}.");
+                await Console.Error.WriteLineAsync($"coordctl: no value or change of key {parsed.GetValue(key)} was found {((parsed.GetValue(at) ?? parsed.GetValue(since)) is null ? "in the retained history" : "for that time")}.");
             }
             return changes.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
@@ -66,11 +66,11 @@ internal static class HistoryCommands
 
     public static Command Diff()
     {
-        Argument<string> prefix = new("prefix") { Description = "shop is the key of that name and all below shop/, shop: and shop__; \"\" means all keys.", CompletionSources = { NameCompletion.Keys } };
-        Argument<long?> before = new("before") { Description = "A revision; or say --at.", Arity = ArgumentArity.ZeroOrOne };
-        Argument<long?> after = new("after") { Description = "A later revision; by default now.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "In the place of the first revision: what was in force at that time.");
-        Command diff = new("diff", "What has changed between two revisions, or since a time. Exit code 1: nothing.") { prefix, before, after, at };
+        Argument<string> prefix = new("prefix") { Description = "For example, shop selects the key shop and all keys under shop/, shop: and shop__. \"\" selects all keys.", CompletionSources = { NameCompletion.Keys } };
+        Argument<long?> before = new("before") { Description = "The earlier revision. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
+        Argument<long?> after = new("after") { Description = "The later revision. The default is the current revision.", Arity = ArgumentArity.ZeroOrOne };
+        Option<ReadTime?> at = TimeOptions.Make("--at", "Compares from the revision that was current at this time.");
+        Command diff = new("diff", "Shows the changes between two revisions, or since a time. Exits with code 1 if there are none.") { prefix, before, after, at };
         diff.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -96,17 +96,17 @@ internal static class HistoryCommands
 
     public static Command RollBack()
     {
-        Argument<string> prefix = new("prefix") { Description = "shop is the key of that name and all below shop/, shop: and shop__; \"\" means all keys.", CompletionSources = { NameCompletion.Keys } };
-        Argument<long?> revision = new("revision") { Description = "Or say --at.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "In the place of a revision: what they were at that time.");
-        Command rollBack = new("rollback", "Makes the keys of a prefix what they were at a revision or a time, as one new revision.") { prefix, revision, at };
+        Argument<string> prefix = new("prefix") { Description = "For example, shop selects the key shop and all keys under shop/, shop: and shop__. \"\" selects all keys.", CompletionSources = { NameCompletion.Keys } };
+        Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
+        Option<ReadTime?> at = TimeOptions.Make("--at", "Restores the revision that was current at this time.");
+        Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.") { prefix, revision, at };
         rollBack.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             long then = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(revision), at, cancelled);
             if (await KeyFolder.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled) is not { } made)
             {
-                await Console.Error.WriteLineAsync($"coordctl: there is no key {parsed.GetValue(prefix)} and none below {parsed.GetValue(prefix)}/, and there was none then.");
+                await Console.Error.WriteLineAsync($"coordctl: neither key {parsed.GetValue(prefix)} nor any key under {parsed.GetValue(prefix)}/ exists now or existed at that revision.");
                 return ExitCode.No;
             }
             Console.WriteLine(Output.IsJson(parsed) ? $"{{\"revision\":{made}}}" : $"revision {made}");
@@ -119,11 +119,11 @@ internal static class HistoryCommands
         ParseResult parsed, CoordinatorClient client, string name, long? revision, Option<ReadTime?> at, CancellationToken cancelled)
     {
         if ((revision is null) == (parsed.GetValue(at) is null))
-            throw new ArgumentException("Say a revision, as \"history\" shows them, or a time with --at; and not both.");
+            throw new ArgumentException("Specify either a revision (see \"history\") or a time with --at, but not both.");
         if (TimeOptions.Read(parsed, at) is not { } time)
             return revision!.Value;
         long found = await client.Configuration.FindRevisionAsync(time, name, cancelled);
-        await Console.Error.WriteLineAsync($"coordctl: revision {found} was in force then.");
+        await Console.Error.WriteLineAsync($"coordctl: revision {found} was current at that time.");
         return found;
     }
 
@@ -136,15 +136,15 @@ internal static class HistoryCommands
         {
             try
             {
-                // What it was at the oldest revision that is kept can still be read, and after that what became of it.
+                // Read the value at the oldest retained revision, then the changes after it.
                 if (from > 1 && await configuration.GetAsync(key, new ReadOptions { Revision = from - 1 }, cancelled) is { } oldest)
                 {
                     changes.Add(new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(oldest), oldest.ModifyRevision, oldest.ModifiedAt));
-                    // Nothing has become of it: a watch would say so only after a while.
+                    // The key has not changed since. A watch would report that only after a delay.
                     if ((await configuration.GetAsync(key, cancellationToken: cancelled))?.ModifyRevision == oldest.ModifyRevision)
                         return changes;
                 }
-                // Only the present is kept: nothing would come until somebody writes.
+                // Only the current revision is retained, so a watch would block until the next write.
                 if (from > now)
                     return changes;
                 await foreach (ConfigUpdate update in configuration.WatchAsync(key, new WatchOptions { FromRevision = from, ReportProgress = true }, cancelled))
@@ -158,13 +158,14 @@ internal static class HistoryCommands
             {
                 changes.Clear();
                 now = await NowAsync(configuration, key, cancelled);
-                // Each write of others may move the oldest revision on: the later one is, the longer it can be read.
+                // Concurrent writes keep advancing the oldest revision. Start later on each retry, because a later
+                // revision stays readable longer.
                 from = e.CompactedRevision + 1 + (tries == 0 ? 0 : Math.Max(0, now - e.CompactedRevision) >> (TriesMax - tries));
             }
         }
     }
 
-    /// <summary>The group's revision: the first mark of a watch says it.</summary>
+    /// <summary>Returns the group's current revision from the first progress event of a watch.</summary>
     private static async Task<long> NowAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled) =>
         (await configuration.WatchAsync(key, new WatchOptions { ReportProgress = true }, cancelled).FirstAsync(cancelled)).Revision;
 

@@ -6,14 +6,15 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Control;
 
 /// <summary>
-/// What a person means by a name: "shop" is the key and all below "shop/", "shop:" and "shop__", not "shop-admin/". A name that ends
-/// with a separator, and the empty one, are prefixes.
+/// Interprets a name as a folder of keys. "shop" selects that key and all keys under "shop/", "shop:" and "shop__", but
+/// not "shop-admin/". An empty name, or one that ends with a separator, is a plain prefix.
 /// </summary>
 internal static class KeyFolder
 {
     private static readonly string[] Separators = ["/", ":", "__"];
 
-    /// <param name="revision">Null: as they are now.</param>
+    /// <summary>Reads the keys.</summary>
+    /// <param name="revision">The revision to read, or null for the current state.</param>
     public static async Task<ConfigSnapshot> ReadAsync(CoordinatorConfiguration configuration, string name, long? revision, CancellationToken cancelled)
     {
         ReadOptions options = new() { Revision = revision };
@@ -22,7 +23,7 @@ internal static class KeyFolder
             ConfigSnapshot found = await configuration.SnapshotAsync(name, options, cancelled);
             return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key))] };
         }
-        // "shop:a" is in another group than "shop/a", whose revisions are others.
+        // "shop:a" is in a different group than "shop/a", and revisions are specific to a group.
         catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !IsPrefix(name))
         {
             ConfigSnapshot below = await configuration.SnapshotAsync($"{name}/", options, cancelled);
@@ -30,7 +31,8 @@ internal static class KeyFolder
         }
     }
 
-    /// <returns>The revision after it; null: there is nothing of that name, neither now nor then.</returns>
+    /// <summary>Rolls the keys back.</summary>
+    /// <returns>The resulting revision, or null if no matching key exists now or existed then.</returns>
     public static async Task<long?> RollBackAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
     {
         if (IsPrefix(name))
@@ -40,7 +42,8 @@ internal static class KeyFolder
         if (keys.Length == 0)
             return null;
         long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
-        // What was too much for that; and what makes the same keys count as then.
+        // Roll back each prefix too. That covers changes that did not fit in the transaction, and restores which keys
+        // take effect as settings.
         foreach (string below in Separators.Select(separator => name + separator).Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
             made = await configuration.RollBackSettingsAsync(below, revision, cancelled);
         return made;
@@ -51,11 +54,13 @@ internal static class KeyFolder
 
     private static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
 
-    /// <summary>All of it as one transaction, if it fits; otherwise the key of that name alone.</summary>
+    /// <summary>
+    /// Rolls back all keys in one transaction if they fit, and otherwise only the key with the exact name.
+    /// </summary>
     private static async Task<long> RollBackAtOnceAsync(
         CoordinatorConfiguration configuration, string name, ConfigSnapshot then, ConfigSnapshot now, CancellationToken cancelled)
     {
-        // As in a roll-back of a prefix: what is bound to a session is left alone, and what was then does not come back.
+        // As in a prefix rollback, keys that are bound to a session are neither changed nor restored.
         Dictionary<string, ConfigEntry> present = now.Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
         Dictionary<string, ConfigEntry> former = then.Entries.Where(entry => entry.SessionId is null).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
         (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed =
@@ -63,7 +68,7 @@ internal static class KeyFolder
             .. present.Keys.Union(former.Keys).Select(key => (Key: key, Now: present.GetValueOrDefault(key), Then: former.GetValueOrDefault(key)))
                 .Where(pair => pair.Now?.SessionId is null && !IsSame(pair.Now, pair.Then)),
         ];
-        // Each has a condition and a step.
+        // Each key needs one condition and one step.
         if (changed.Length * 2 > Limits.TransactionOperationsMax || changed.Sum(pair => pair.Then?.Value.Length ?? 0) > Limits.ValueBytesMax)
             changed = [.. changed.Where(pair => pair.Key == name)];
         if (changed.Length == 0)
@@ -72,7 +77,7 @@ internal static class KeyFolder
             .If([.. changed.Select(pair => pair.Now is null ? Check.Missing(pair.Key) : Check.ModifyRevision(pair.Key).Is(pair.Now.ModifyRevision))])
             .Then([.. changed.Select(pair => pair.Then is null ? Step.Delete(pair.Key) : Step.Put(pair.Key, pair.Then.Value.Span, pair.Then.ContentType))])
             .ExecuteAsync(cancelled);
-        return result.Succeeded ? result.Revision : throw new ConditionFailedException($"{name} has been changed meanwhile. Nothing was done.");
+        return result.Succeeded ? result.Revision : throw new ConditionFailedException($"{name} was changed concurrently. Nothing was rolled back.");
     }
 
     private static bool IsSame(ConfigEntry? one, ConfigEntry? other) => one is null || other is null

@@ -4,23 +4,26 @@ using Coordinator.Configuration;
 
 namespace Coordinator.Control;
 
-/// <summary>"config release", "publish", "drop", "releases" and "instances": settings that are checked by those who run with them.</summary>
+/// <summary>
+/// The commands for rollouts, which application instances validate before they take effect: "config release",
+/// "publish", "drop", "releases" and "instances".
+/// </summary>
 internal static class ReleaseCommands
 {
     public static Command Release()
     {
-        Argument<string> prefix = Prefix("Where the settings are kept, such as app/: there Shop:Currency is app/Shop/Currency.");
+        Argument<string> prefix = Prefix("The key prefix of the settings. With app/, the setting Shop:Currency is stored as app/Shop/Currency.");
         Option<string[]> files = new("--file")
         {
-            Description = "The settings to change, as for \"import\"; - is the standard input. What they don't name stays.",
+            Description = "A file with the settings to change, as for \"import\", or - for standard input. Other settings are left unchanged.",
             HelpName = "file",
             Required = true,
         };
-        Option<string?> first = new("--first") { Description = "Live only for instances with this label, until it is published or dropped.", HelpName = "label" };
-        Option<bool> isWaiting = new("--wait") { Description = "Until all who are to have it run with it and are well." };
-        Option<bool> isUnchecked = new("--unchecked") { Description = "Ask no instance before: for an application that doesn't run yet." };
+        Option<string?> first = new("--first") { Description = "Applies the rollout only to instances with this label until it is published or dropped.", HelpName = "label" };
+        Option<bool> isWaiting = new("--wait") { Description = "Waits until all targeted instances have adopted the settings and are healthy." };
+        Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances. Use it for an application that is not running yet." };
         Option<string?> encoding = InputText.EncodingOption();
-        Command release = new("release", "Changes settings once all instances have found that they could run with them.") { prefix, files, first, isWaiting, isUnchecked, encoding };
+        Command release = new("release", "Rolls out a settings change after all instances have validated it.") { prefix, files, first, isWaiting, isUnchecked, encoding };
         release.SetAction(async (parsed, cancelled) =>
         {
             IReadOnlyList<Setting> settings = await TransferCommands.ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
@@ -34,11 +37,11 @@ internal static class ReleaseCommands
             if (Output.IsJson(parsed))
                 Output.WriteJson(Shown(made));
             else if (made.Keys.Count == 0)
-                Console.WriteLine("Nothing is changed: the settings are so already.");
+                Console.WriteLine("Nothing was changed. The settings already have these values.");
             else if (made.IsPublished)
-                Console.WriteLine($"{Count(made)} changed everywhere (release {made.Id})");
+                Console.WriteLine($"{Count(made)} changed for all instances (release {made.Id})");
             else
-                Console.WriteLine($"{Count(made)} changed for instances with the label {made.First} (release {made.Id}). Next: coordctl config publish {made.Prefix}, or drop {made.Prefix}");
+                Console.WriteLine($"{Count(made)} changed for instances with the label {made.First} (release {made.Id}). Next, run coordctl config publish {made.Prefix}, or coordctl config drop {made.Prefix}");
             return ExitCode.Done;
         });
         return release;
@@ -46,9 +49,9 @@ internal static class ReleaseCommands
 
     public static Command Publish()
     {
-        Argument<string> prefix = Prefix("That was released.");
+        Argument<string> prefix = Prefix("The prefix of the rollout.");
         Option<string?> id = IdOption();
-        Command publish = new("publish", "Makes the release of a prefix live for all.") { prefix, id };
+        Command publish = new("publish", "Applies a prefix's rollout to all instances.") { prefix, id };
         publish.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -57,7 +60,7 @@ internal static class ReleaseCommands
             if (Output.IsJson(parsed))
                 Output.WriteJson(Shown(release));
             else
-                Console.WriteLine($"{Count(release)} changed everywhere (release {release.Id})");
+                Console.WriteLine($"{Count(release)} changed for all instances (release {release.Id})");
             return ExitCode.Done;
         });
         return publish;
@@ -65,9 +68,9 @@ internal static class ReleaseCommands
 
     public static Command Drop()
     {
-        Argument<string> prefix = Prefix("That was released.");
+        Argument<string> prefix = Prefix("The prefix of the rollout.");
         Option<string?> id = IdOption();
-        Command drop = new("drop", "Takes the latest release of a prefix back, also one that is live for all.") { prefix, id };
+        Command drop = new("drop", "Reverts a prefix's latest rollout, even if it has been published.") { prefix, id };
         drop.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -75,15 +78,15 @@ internal static class ReleaseCommands
             (bool wasDropped, bool wasPublished) = (release.IsDropped, release.IsPublished);
             IReadOnlyList<string> kept = await release.DropAsync(cancelled);
             foreach (string key in kept)
-                await Console.Error.WriteLineAsync($"coordctl: {Output.Printable(key)} stays as it is: somebody has changed it since.");
+                await Console.Error.WriteLineAsync($"coordctl: {Output.Printable(key)} was not reverted because it has changed since the rollout.");
             if (Output.IsJson(parsed))
                 Output.WriteJson(Shown(release));
             else if (wasDropped)
-                Console.WriteLine($"Nothing is changed: release {release.Id} was dropped already ({Output.Printable(release.Reason ?? "")}).");
+                Console.WriteLine($"Nothing was changed. Release {release.Id} was already dropped ({Output.Printable(release.Reason ?? "")}).");
             else if (wasPublished)
-                Console.WriteLine($"release {release.Id} is dropped. It was live for all; set back: {Output.Printable(string.Join(", ", release.Keys.Except(kept).DefaultIfEmpty("nothing")))}");
+                Console.WriteLine($"release {release.Id} was dropped. It had been published to all instances. Reverted: {Output.Printable(string.Join(", ", release.Keys.Except(kept).DefaultIfEmpty("nothing")))}");
             else
-                Console.WriteLine($"release {release.Id} is dropped. Instances with the label {release.First} have the settings of all others again.");
+                Console.WriteLine($"release {release.Id} was dropped. Instances with the label {release.First} use the same settings as all other instances again.");
             return ExitCode.Done;
         });
         return drop;
@@ -91,9 +94,9 @@ internal static class ReleaseCommands
 
     public static Command List()
     {
-        Argument<string> prefix = Prefix("Only those of it, and of what begins so.");
+        Argument<string> prefix = Prefix("Lists only prefixes that begin with this text.");
         prefix.DefaultValueFactory = _ => "";
-        Command list = new("releases", "Lists the latest release of each prefix.") { prefix };
+        Command list = new("releases", "Lists the latest rollout of each prefix.") { prefix };
         list.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -116,8 +119,8 @@ internal static class ReleaseCommands
 
     public static Command Instances()
     {
-        Argument<string> prefix = Prefix("Whose settings they follow.");
-        Command instances = new("instances", "Lists who runs now, and with which settings.") { prefix };
+        Argument<string> prefix = Prefix("The prefix of the settings that the instances use.");
+        Command instances = new("instances", "Lists the running instances and the settings that they use.") { prefix };
         instances.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -129,11 +132,11 @@ internal static class ReleaseCommands
                 return ExitCode.Done;
             }
             if (found.Count == 0)
-                await Console.Error.WriteLineAsync($"coordctl: no instance that runs now follows settings below {parsed.GetValue(prefix)}.");
+                await Console.Error.WriteLineAsync($"coordctl: no running instance uses settings under {parsed.GetValue(prefix)}.");
             Output.WriteTable(["instances", "follow", "labels", "revision", "release", "examples"], found.Select(same => (IReadOnlyList<string>)
             [
                 $"{same.Count}", same.Prefix, string.Join(", ", same.Labels), $"{same.Revision}",
-                same.Problem is { } problem ? $"refused: {problem}" : string.Join(", ", same.Releases), string.Join(", ", same.Names.Take(3)),
+                same.Problem is { } problem ? $"rejected: {problem}" : string.Join(", ", same.Releases), string.Join(", ", same.Names.Take(3)),
             ]));
             return ExitCode.Done;
         });
@@ -142,22 +145,26 @@ internal static class ReleaseCommands
 
     private static Argument<string> Prefix(string description) => new("prefix") { Description = description, CompletionSources = { NameCompletion.Keys } };
 
-    private static string Count(SettingsRelease release) => release.Keys.Count == 1 ? "1 setting is" : $"{release.Keys.Count} settings are";
+    private static string Count(SettingsRelease release) => release.Keys.Count == 1 ? "1 setting was" : $"{release.Keys.Count} settings were";
 
     private static Option<string?> IdOption() =>
-        new("--id") { Description = "Only if the latest release is this one: for scripts, which must not touch somebody else's.", HelpName = "release" };
+        new("--id") { Description = "Proceeds only if the latest rollout has this id. Use it in scripts to avoid affecting another user's rollout.", HelpName = "release" };
 
-    /// <param name="id">Null: whichever there is.</param>
+    /// <summary>Finds the prefix's latest rollout.</summary>
+    /// <param name="id">The expected id, or null to accept any.</param>
     private static async Task<SettingsRelease> FindAsync(CoordinatorClient client, string prefix, string? id, CancellationToken cancelled)
     {
         SettingsRelease latest = await client.Configuration.FindReleaseAsync(prefix, cancelled)
-            ?? throw Refusal.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no release of settings below \"{prefix}\".");
+            ?? throw Refusal.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
         return id is null || id == latest.Id
             ? latest
-            : throw Refusal.Of(Contracts.ErrorCode.ReleaseNotFound, $"The latest release of settings below \"{prefix}\" is {latest.Id}, not {id}. Nothing was changed.");
+            : throw Refusal.Of(Contracts.ErrorCode.ReleaseNotFound, $"The latest rollout of the settings under \"{prefix}\" is {latest.Id}, not {id}. Nothing was changed.");
     }
 
-    /// <summary>It may be a slip, or an instance that is about to be started.</summary>
+    /// <summary>
+    /// Warns if no instance has the label. It is not an error, because the label may belong to an instance that is
+    /// about to start.
+    /// </summary>
     private static async Task WarnOfUnusedLabelAsync(CoordinatorClient client, string prefix, string label, CancellationToken cancelled)
     {
         IReadOnlyList<SettingsInstances> running = await client.Configuration.FindInstancesAsync(prefix, cancelled);
@@ -165,7 +172,7 @@ internal static class ReleaseCommands
         if (!labels.Contains(label))
         {
             await Console.Error.WriteLineAsync(Output.Printable(
-                $"coordctl: no instance that runs now has the label {label}, so nobody has the release until one starts. Labels in use: {string.Join(", ", labels.DefaultIfEmpty("none"))}."));
+                $"coordctl: no running instance has the label {label}, so the rollout has no effect until one starts. Labels in use: {string.Join(", ", labels.DefaultIfEmpty("none"))}."));
         }
     }
 

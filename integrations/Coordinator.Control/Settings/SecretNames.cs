@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Keys whose values are not for a list on a screen, where they end in a build's log or a shared picture. "config get" writes each,
-/// and with --json they are all there.
+/// Recognizes keys whose values are hidden in listings, which can end up in build logs or screenshots. "config get" and
+/// --json still print the values.
 /// </summary>
 internal static partial class SecretNames
 {

@@ -3,7 +3,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>What became of a key.</summary>
+/// <summary>A change of a key, as it is printed.</summary>
 internal sealed record ShownChange(ConfigChangeKind Kind, string Key, ShownEntry? Before, ShownEntry? Now, long? Revision, DateTimeOffset? At = null)
 {
     public static ShownChange Of(ConfigChange change, ConfigUpdate update) => new(
@@ -25,7 +25,8 @@ internal sealed record ShownChange(ConfigChangeKind Kind, string Key, ShownEntry
             WriteLine('-', $"{at}{Key}", null);
     }
 
-    /// <param name="value">Null: it is not known.</param>
+    /// <summary>Prints one line of a diff.</summary>
+    /// <param name="value">The value, or null if it is unknown.</param>
     public static void WriteLine(char sign, string key, string? value) =>
         Console.WriteLine(Output.Printable(value is null ? $"{sign} {key}" : $"{sign} {key} = {value}"));
 }

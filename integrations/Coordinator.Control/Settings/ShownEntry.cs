@@ -4,13 +4,13 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>A key as the HTTP interface shows it: a value that is text as text.</summary>
+/// <summary>A configuration entry in the format of the HTTP interface, with UTF-8 values as text.</summary>
 internal sealed record ShownEntry(
     string Key, string? Value, string? ValueBase64, string ContentType, long Version, long CreateRevision, long ModifyRevision, DateTimeOffset? ModifiedAt, long? SessionId)
 {
     private const int CharactersMax = 100;
 
-    /// <summary>For a list.</summary>
+    /// <summary>The value to show in a listing, shortened or hidden.</summary>
     [JsonIgnore]
     public string Listed => SecretNames.Holds(Key) ? SecretNames.Hidden : Short;
 

@@ -5,12 +5,12 @@ using Coordinator.Configuration;
 
 namespace Coordinator.Control;
 
-/// <summary>"config import" and "export": settings from files, and back.</summary>
+/// <summary>The "config import" and "config export" commands, which copy settings from and to files.</summary>
 internal static class TransferCommands
 {
     private static readonly Option<string> Prefix = new("--prefix")
     {
-        Description = "Where the settings are kept, such as app/: there Shop:Currency is app/Shop/Currency.",
+        Description = "The key prefix of the settings. With app/, the setting Shop:Currency is stored as app/Shop/Currency.",
         HelpName = "prefix",
         Required = true,
         CompletionSources = { NameCompletion.Keys },
@@ -20,20 +20,20 @@ internal static class TransferCommands
     {
         Argument<string[]> files = new("file")
         {
-            Description = "appsettings.json, other JSON, or .env; - is the standard input. Of several the later ones win.",
+            Description = "An appsettings.json, other JSON or .env file, or - for standard input. Later files override earlier ones.",
             Arity = ArgumentArity.OneOrMore,
         };
-        Option<bool> trial = new("--dry-run") { Description = "Shows what would change, and changes nothing." };
-        Option<bool> deletes = new("--delete") { Description = "Also deletes the keys below the prefix that are in none of the files, of which one must have a setting." };
+        Option<bool> trial = new("--dry-run") { Description = "Shows the changes without applying them." };
+        Option<bool> deletes = new("--delete") { Description = "Also deletes keys under the prefix that are not in any file. The files must contain at least one setting." };
         Option<string?> encoding = InputText.EncodingOption();
-        Command import = new("import", "Stores the settings of files. What is the same already is left alone.") { files, Prefix, trial, deletes, encoding };
+        Command import = new("import", "Imports settings from files. Unchanged settings are not rewritten.") { files, Prefix, trial, deletes, encoding };
         import.SetAction(async (parsed, cancelled) =>
         {
-            // All are read before anything is changed.
+            // Read all files before changing anything.
             IReadOnlyList<Setting> settings = await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
-            // An empty file is what a pipe leaves whose first command has failed.
+            // Empty input usually means that an earlier command in the pipeline failed.
             if (parsed.GetValue(deletes) && settings.Count == 0)
-                throw new ArgumentException("The files have no setting, so --delete would delete all that is below the prefix. To do that, use \"config rm\".");
+                throw new ArgumentException("The files contain no settings, so --delete would delete every key under the prefix. To delete keys, use \"config rm\".");
             ImportOptions options = new() { DeletesOthers = parsed.GetValue(deletes), IsTrial = true };
             await using CoordinatorClient client = Connection.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
@@ -42,8 +42,7 @@ internal static class TransferCommands
             if (result.Transactions > 1)
             {
                 await Console.Error.WriteLineAsync(
-                    $"coordctl: {result.Changes.Count} changes are more than one transaction takes: {(isTrial ? "they would be" : "they are")} made in {result.Transactions}, "
-                    + "one after the other. If that is cut short, import again.");
+                    $"coordctl: {result.Changes.Count} changes do not fit in one transaction, so {(isTrial ? "they would be" : "they are")} applied in {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
             }
             if (!isTrial)
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { IsTrial = false }, cancelled);
@@ -55,9 +54,9 @@ internal static class TransferCommands
 
     public static Command Export()
     {
-        Option<SettingsFormat> format = new("--format") { Description = "json, as appsettings.json, or env.", HelpName = "json|env" };
-        Option<string?> file = new("--file") { Description = "Where to write it; by default the standard output. Only you may read a new file.", HelpName = "file" };
-        Command export = new("export", "Writes settings as a file that can be imported. Exit code 5: something was left out.") { Prefix, format, file };
+        Option<SettingsFormat> format = new("--format") { Description = "The output format: json (like appsettings.json) or env.", HelpName = "json|env" };
+        Option<string?> file = new("--file") { Description = "The output file. The default is standard output. A new file is readable only by you.", HelpName = "file" };
+        Command export = new("export", "Exports settings to a file that can be imported. Exits with code 5 if any key was omitted.") { Prefix, format, file };
         export.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -65,16 +64,16 @@ internal static class TransferCommands
             List<string> leftOut = [];
             IReadOnlyList<Setting> settings = await client.Configuration.ExportAsync(prefix, leftOut.Add, cancelled);
             foreach (string problem in leftOut)
-                await Console.Error.WriteLineAsync($"coordctl: left out: {Output.Printable(problem)}");
+                await Console.Error.WriteLineAsync($"coordctl: omitted: {Output.Printable(problem)}");
             if (settings.Count == 0 && leftOut.Count == 0)
-                await Console.Error.WriteLineAsync($"coordctl: there is no setting below {prefix}. {await NearbyPrefixes.DescribeAsync(client.Configuration, prefix, cancelled)}");
-            // Who imports it with --delete would delete what is not in it.
+                await Console.Error.WriteLineAsync($"coordctl: there are no settings under {prefix}. {await NearbyPrefixes.DescribeAsync(client.Configuration, prefix, cancelled)}");
+            // Signal an incomplete export, because importing it with --delete would delete the omitted keys.
             int code = leftOut.Count == 0 ? ExitCode.Done : ExitCode.Incomplete;
             byte[] text = Encoding.UTF8.GetBytes(SettingsFile.Format(settings, parsed.GetValue(format)));
             if (parsed.GetValue(file) is { } path)
             {
                 FileStreamOptions options = new() { Mode = FileMode.Create, Access = FileAccess.Write };
-                // Settings are secrets often enough.
+                // Settings often contain secrets.
                 if (!OperatingSystem.IsWindows())
                     options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
                 await using FileStream written = new(path, options);
@@ -95,18 +94,20 @@ internal static class TransferCommands
         {
             byte[] content = await InputText.ReadAsync(file, cancelled);
             if (encoding is null && InputText.IsInCodePage(content))
-                throw new FormatException($"{file} is no text in UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}): save it in one of these, or say what it is in, such as --encoding windows-1252.");
+                throw new FormatException($"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
             IReadOnlyList<Setting> read = SettingsFile.Parse(
-                InputText.Decode(content, encoding), file == InputText.StandardInputName ? "the standard input" : Path.GetFileName(file));
-            // Joined with others it would no longer be seen, and make all beside it one setting.
+                InputText.Decode(content, encoding), file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
+            // Reject an empty name segment now. After merging, it would go unnoticed and collapse its sibling settings
+            // into one.
             if (read.FirstOrDefault(one => one.Path.Split([":", "/", "__"], StringSplitOptions.None).Contains("")) is { } nameless)
-                throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" can't be stored, as a part of its name is empty.");
+                throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
             if (files.Length == 1)
                 return read;
-            settings.AddRange(AsJson(read, $"What {file} says"));
+            settings.AddRange(AsJson(read, $"The content of {file}"));
         }
-        // Made one file: what one has as a whole object or list, another may have in parts.
-        return AsJson(settings, "What the files say together");
+        // Merge the files through JSON, because one file may contain a whole object or list that another overrides in
+        // part.
+        return AsJson(settings, "The merged content of the files");
     }
 
     private static IReadOnlyList<Setting> AsJson(IEnumerable<Setting> settings, string name) =>
@@ -126,6 +127,6 @@ internal static class TransferCommands
             if (change.After is { } after)
                 ShownChange.WriteLine('+', change.Key, SecretNames.Holds(change.Key) ? SecretNames.Hidden : ShownEntry.Shorten(after.Value));
         }
-        Console.WriteLine($"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, {result.Unchanged} the same");
+        Console.WriteLine($"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, {result.Unchanged} unchanged");
     }
 }

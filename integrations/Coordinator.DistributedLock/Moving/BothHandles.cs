@@ -3,7 +3,7 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>What is held in two systems, and lost as soon as it is in one of them.</summary>
+/// <summary>A lock that is held in two systems. It is lost as soon as either system loses it.</summary>
 internal sealed class BothHandles(IDistributedSynchronizationHandle before, IDistributedSynchronizationHandle now) : IDistributedSynchronizationHandle, IOwner
 {
     private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(before.HandleLostToken, now.HandleLostToken);

@@ -4,7 +4,8 @@ using Medallion.Threading;
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// The same lock in two systems. The one of before is always taken first, so that programs that take both never block each other.
+/// The same lock in two systems. The previous system's lock is always acquired first, so that processes that acquire
+/// both cannot deadlock.
 /// </summary>
 internal sealed class BothLocks(IDistributedLock before, IDistributedLock now) : IDistributedLock
 {
@@ -76,7 +77,7 @@ internal sealed class BothLocks(IDistributedLock before, IDistributedLock now) :
         }
     }
 
-    /// <summary>One wait for both.</summary>
+    /// <summary>Returns the remaining time of the timeout that both acquires share.</summary>
     private static TimeSpan? Left(TimeSpan? timeout, long begun)
     {
         if (timeout is not { } whole || whole == Timeout.InfiniteTimeSpan)

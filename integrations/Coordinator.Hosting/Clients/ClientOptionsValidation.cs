@@ -3,8 +3,10 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Has a client's options checked when the host starts, and names the setting that is wrong.</summary>
-/// <param name="section">Where they are written; null: in code.</param>
+/// <summary>Validates a client's options at host startup and reports the invalid setting.</summary>
+/// <param name="section">
+/// The configuration section of the options, or <see langword="null"/> if they are set in code.
+/// </param>
 internal sealed class ClientOptionsValidation(string name, string? section) : IValidateOptions<CoordinatorClientOptions>
 {
     public ValidateOptionsResult Validate(string? named, CoordinatorClientOptions options)
@@ -13,7 +15,7 @@ internal sealed class ClientOptionsValidation(string name, string? section) : IV
             return ValidateOptionsResult.Skip;
         try
         {
-            // The client checks them when it is made, and connects to nothing then.
+            // The client's constructor validates the options without connecting.
             using CoordinatorClient client = new(options);
             return ValidateOptionsResult.Success;
         }
@@ -23,10 +25,10 @@ internal sealed class ClientOptionsValidation(string name, string? section) : IV
         }
     }
 
-    // Without the parameter's name, which the text has already.
+    // Removes the parameter name suffix, because the message already names the option.
     private static string TextOf(ArgumentException e)
     {
         string text = e.Message.Split(" (Parameter '")[0];
-        return e is ArgumentOutOfRangeException { ActualValue: { } value } ? $"{text} It is {value}." : text;
+        return e is ArgumentOutOfRangeException { ActualValue: { } value } ? $"{text} The actual value is {value}." : text;
     }
 }

@@ -3,24 +3,36 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Adds Coordinator to an application's health checks.</summary>
+/// <summary>Provides extension methods that add Coordinator health checks.</summary>
 public static class CoordinatorHealthChecksBuilderExtensions
 {
-    /// <summary>The tag of the check that fails while the cluster doesn't serve this instance: send it no requests.</summary>
+    /// <summary>
+    /// The tag of the readiness check, which fails while the cluster cannot serve this instance. Do not route requests
+    /// to an instance that fails it.
+    /// </summary>
     public const string ReadyTag = "ready";
 
-    /// <summary>The tag of the check that fails when only a new start of the process helps.</summary>
+    /// <summary>The tag of the liveness check, which fails only if the process must be restarted.</summary>
     public const string LiveTag = "live";
 
-    /// <summary>The tag of the check that fails while a scheduled job needs somebody's attention: other instances are no better off.</summary>
+    /// <summary>
+    /// The tag of the jobs check, which fails while a scheduled job needs an operator's attention. The failure is not
+    /// specific to this instance.
+    /// </summary>
     public const string JobsTag = "jobs";
 
     /// <summary>
-    /// Adds two checks: "coordinator-ready" with <see cref="ReadyTag"/>, and "coordinator-live" with <see cref="LiveTag"/>. A
-    /// cluster that is away never makes the second one fail: to restart its clients doesn't bring it back.
+    /// Adds the readiness check <c>coordinator-ready</c> with <see cref="ReadyTag"/> and the liveness check
+    /// <c>coordinator-live</c> with <see cref="LiveTag"/>.
     /// </summary>
-    /// <param name="name">What the names of the checks begin with.</param>
-    /// <exception cref="ArgumentException">An option is out of its range.</exception>
+    /// <remarks>
+    /// An unavailable cluster never fails the liveness check, because restarting its clients would not help.
+    /// </remarks>
+    /// <param name="builder">The health checks builder.</param>
+    /// <param name="configure">A callback that sets the options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="name">The prefix of the two check names.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
     public static IHealthChecksBuilder AddCoordinator(
         this IHealthChecksBuilder builder, Action<CoordinatorHealthOptions>? configure = null, string name = "coordinator")
     {
@@ -41,10 +53,17 @@ public static class CoordinatorHealthChecksBuilderExtensions
                 HealthStatus.Unhealthy, [LiveTag]));
     }
     /// <summary>
-    /// Adds the check "coordinator-jobs" with <see cref="JobsTag"/>: that each scheduled job which this application has, and nobody has paused,
-    /// has succeeded in time, on whatever instance. See <see cref="ScheduledJobOptions.SucceedsWithin"/>.
+    /// Adds a health check with <see cref="JobsTag"/> that verifies that each of the application's scheduled jobs has
+    /// succeeded in time on any instance.
     /// </summary>
-    /// <param name="failureStatus">Of an application whose jobs fail: it still serves.</param>
+    /// <remarks>Paused jobs are ignored. See <see cref="ScheduledJobOptions.SucceedsWithin"/>.</remarks>
+    /// <param name="builder">The health checks builder.</param>
+    /// <param name="name">The name of the check.</param>
+    /// <param name="failureStatus">
+    /// The status to report when a job is failing. The default is degraded, because the application can still serve
+    /// requests.
+    /// </param>
+    /// <returns>The builder, so that calls can be chained.</returns>
     public static IHealthChecksBuilder AddCoordinatorJobs(
         this IHealthChecksBuilder builder, string name = "coordinator-jobs", HealthStatus failureStatus = HealthStatus.Degraded)
     {

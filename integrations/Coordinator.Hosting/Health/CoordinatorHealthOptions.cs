@@ -2,19 +2,26 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
-/// <summary>What the health checks look at.</summary>
+/// <summary>Options for the Coordinator readiness and liveness checks.</summary>
 public sealed class CoordinatorHealthOptions
 {
-    /// <summary>Of the client, where it was added with one.</summary>
+    /// <summary>
+    /// Gets or sets the service key of the client, if it was registered as a keyed service. The default is
+    /// <see langword="null"/>, which uses the default client.
+    /// </summary>
     public string? ClientKey { get; set; }
 
     /// <summary>
-    /// The key that is read to see whether the cluster serves; it need not exist, and a client with a token needs no right to it.
-    /// In a cluster of several groups its namespace says which group is asked.
+    /// Gets or sets the configuration key that the checks read to probe the cluster. The default is <c>health</c>.
     /// </summary>
+    /// <remarks>
+    /// The key does not have to exist, and an authenticated client needs no permission for it. In a cluster with
+    /// several groups, the key's namespace selects the group to probe.
+    /// </remarks>
     public string Key { get; set; } = "health";
 
-    /// <summary>How long the cluster may take for an answer.</summary>
+    /// <summary>Gets or sets the time that the readiness check waits for the cluster to respond.</summary>
+    /// <value>A positive time of at most 10 minutes. The default is 5 seconds.</value>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(5);
 
     internal void Check()
@@ -22,6 +29,6 @@ public sealed class CoordinatorHealthOptions
         if (ResourceName.Problem(Key) is { } problem)
             throw new ArgumentException($"{nameof(Key)}: {problem}");
         if (Timeout <= TimeSpan.Zero || Timeout > TimeSpan.FromMinutes(10))
-            throw new ArgumentOutOfRangeException(nameof(Timeout), Timeout, $"{nameof(Timeout)} has to be over 0 and at most 10 minutes.");
+            throw new ArgumentOutOfRangeException(nameof(Timeout), Timeout, $"{nameof(Timeout)} must be greater than 0 and at most 10 minutes.");
     }
 }

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Whether the jobs that this instance has in its code succeed in time, on whatever instance.</summary>
+/// <summary>Checks that the jobs that this instance registers succeed in time on any instance.</summary>
 internal sealed class JobsCheck(JobStates? jobs, TimeProvider time) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -13,7 +13,7 @@ internal sealed class JobsCheck(JobStates? jobs, TimeProvider time) : IHealthChe
             .. (jobs?.All ?? []).Select(job => job.FindTrouble(now) is { } trouble ? $"Job \"{job.Name}\": {trouble}" : null).OfType<string>(),
         ];
         return Task.FromResult(troubles.Length == 0
-            ? HealthCheckResult.Healthy("No job is in trouble.")
+            ? HealthCheckResult.Healthy("All jobs are healthy.")
             : new HealthCheckResult(context.Registration.FailureStatus, string.Join(" ", troubles)));
     }
 }

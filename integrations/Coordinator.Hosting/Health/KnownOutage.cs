@@ -1,11 +1,13 @@
 namespace Coordinator.Hosting;
 
-/// <summary>Of a cluster that runs inside the application: whether it serves nothing now, as it has found out itself. Thread-safe.</summary>
+/// <summary>
+/// Signals an outage that a cluster running inside the application has detected itself. This class is thread-safe.
+/// </summary>
 internal sealed class KnownOutage
 {
     private volatile TaskCompletionSource<string> _begun = NewBegun();
 
-    /// <summary>Ends when there is one, with the reason.</summary>
+    /// <summary>A task that completes with the reason when an outage begins.</summary>
     public Task<string> Begun => _begun.Task;
 
     public void Begin(string why) => _begun.TrySetResult(why);

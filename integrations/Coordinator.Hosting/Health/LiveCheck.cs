@@ -4,11 +4,14 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Whether this process can go on: its client works, and its leader services end when they are told to.</summary>
+/// <summary>
+/// Checks that the process does not need a restart, which means that its client is running and its leader services stop
+/// when they are canceled.
+/// </summary>
 internal sealed class LiveCheck(CoordinatorClient client, IEnumerable<LeaderState> leaders, CoordinatorHealthOptions options) : IHealthCheck
 {
-    // A client that has stopped says so at once. Whoever asks for this gives up after a second, and then restarts the process: a
-    // cluster that is away must not hold up the answer.
+    // A stopped client fails immediately. Liveness probes typically time out after a second and then restart the
+    // process, so an unavailable cluster must not delay the result.
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -17,16 +20,16 @@ internal sealed class LiveCheck(CoordinatorClient client, IEnumerable<LeaderStat
         if (leaders.FirstOrDefault(leader => leader.IsOverdue) is { } overdue)
         {
             return new HealthCheckResult(failed,
-                $"The service of \"{overdue.Name}\" still runs {overdue.Options.StopTimeout} after its CancellationToken was cancelled.");
+                $"The leader service \"{overdue.Name}\" is still running {overdue.Options.StopTimeout} after its CancellationToken was canceled.");
         }
         Exception? problem =
             await Probe.RunAsync(client, options.Key, ReadConsistency.Serializable, Patience, cancellationToken);
         return HasStopped(problem)
-            ? new HealthCheckResult(failed, "The client has stopped, and doesn't start again by itself.", problem)
-            : HealthCheckResult.Healthy("The client works.");
+            ? new HealthCheckResult(failed, "The client has stopped and does not restart automatically.", problem)
+            : HealthCheckResult.Healthy("The client is running.");
     }
 
-    // By a fault of its own, or somebody has disposed of it.
+    // The client stops after an internal error or when it is disposed.
     private static bool HasStopped(Exception? problem) =>
         problem is ObjectDisposedException or CoordinatorException { Code: ErrorCode.Internal, InnerException: not null };
 }

@@ -2,10 +2,11 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>One read, and what came of it.</summary>
+/// <summary>Probes the cluster with a single read.</summary>
 internal static class Probe
 {
-    /// <returns>Null: it was answered.</returns>
+    /// <summary>Reads a key with a timeout.</summary>
+    /// <returns>The failure, or <see langword="null"/> if the cluster responded.</returns>
     public static async Task<Exception?> RunAsync(
         CoordinatorClient client, string key, ReadConsistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -18,21 +19,22 @@ internal static class Probe
             {
                 await client.Configuration.GetAsync(key, options, patience.Token);
             }
-            // Many of the application's own calls wait, perhaps for locks.
+            // The application's own calls, such as waits for locks, have reached the request limit.
             catch (TooManyOpenRequestsException)
             {
                 await client.Configuration.ProbeAsync(key, options, patience.Token);
             }
             return null;
         }
-        // The rights are looked at where the read is done: after the quorum was asked.
+        // Permissions are checked after the quorum has confirmed the read, so this response also shows that the cluster
+        // is available.
         catch (CoordinatorException e) when (e.Code == ErrorCodes.PermissionDenied)
         {
             return null;
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            return new TimeoutException($"The cluster has not answered within {timeout}.", e);
+            return new TimeoutException($"The cluster did not respond within {timeout}.", e);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or ObjectDisposedException)
         {

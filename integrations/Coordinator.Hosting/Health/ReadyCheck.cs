@@ -3,8 +3,11 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Whether the cluster, with a quorum, serves this instance.</summary>
-/// <param name="outage">Null: the cluster is elsewhere, and only an answer tells that it serves.</param>
+/// <summary>Checks that the cluster has a quorum and can serve this instance.</summary>
+/// <param name="outage">
+/// The outage signal of an in-process cluster, or <see langword="null"/> if the cluster is remote and only a response
+/// shows that it is available.
+/// </param>
 internal sealed class ReadyCheck(CoordinatorClient client, CoordinatorHealthOptions options, KnownOutage? outage) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -19,7 +22,7 @@ internal sealed class ReadyCheck(CoordinatorClient client, CoordinatorHealthOpti
         }
         Exception? problem = await asked;
         return problem is null
-            ? HealthCheckResult.Healthy("The cluster serves.")
+            ? HealthCheckResult.Healthy("The cluster is available.")
             : new HealthCheckResult(context.Registration.FailureStatus, problem.Message, problem);
     }
 }

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// The one watch for all jobs of this instance that are in one group: it is told of them as long as the session lives in which they were put.
-/// When that has ended, each job finds itself in no session, and is put again. Thread-safe.
+/// The single watch for all of this instance's jobs in one group. It receives updates as long as the session that
+/// registered the jobs is alive. When that session ends, each job is registered again. This class is thread-safe.
 /// </summary>
 internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvider time, ILogger log, JobNews news)
 {
@@ -28,7 +28,10 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
             return state.Session != 0 && state.Session == _session;
     }
 
-    /// <summary>The job is about to be put. What the watch tells of it may come before the answer.</summary>
+    /// <summary>
+    /// Starts tracking a job before it is registered, because the watch can report the job before the registration's
+    /// response arrives.
+    /// </summary>
     public void Expect(JobState state)
     {
         lock (_gate)
@@ -39,15 +42,17 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
         }
     }
 
-    /// <summary>The job was put in that session.</summary>
+    /// <summary>
+    /// Records that a job was registered in <paramref name="session"/>, and starts watching that session if it is new.
+    /// </summary>
     public void Follow(JobState state, long session, CancellationToken stopping)
     {
         lock (_gate)
         {
-            // Otherwise the right to it was lost meanwhile.
+            // Otherwise the permission to run the job was revoked in the meantime.
             if (state.Session == BeingPut)
                 state.Session = session;
-            // Ids of sessions grow.
+            // Session IDs increase, so a lower ID belongs to an older session.
             if (session <= _session)
                 return;
             _session = session;
@@ -78,10 +83,10 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
             {
-                // The host stops.
+                // The host is stopping.
                 return;
             }
-            // Whatever it is: without this watch no job would run.
+            // Retry after any exception, because no job runs without this watch.
             catch (Exception e)
             {
                 JobLog.NotFollowed(log, LogLevel.Warning, group, e.Message);

@@ -1,5 +1,5 @@
 namespace Coordinator.Hosting;
 
-/// <summary>A job that the application has added.</summary>
-/// <param name="Create">From the services of a run's scope.</param>
+/// <summary>A job that the application has registered.</summary>
+/// <param name="Create">Creates the job from the services of a run's scope.</param>
 internal sealed record JobDefinition(string Name, Func<IServiceProvider, ScheduledJob> Create);

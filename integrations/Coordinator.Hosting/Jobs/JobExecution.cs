@@ -8,7 +8,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// One run, from its grant to its end. Invariant: its lock is given back only when the job has ended, with the word how it did.
+/// Executes one run from its grant to its end. Invariant: the lock is released only after the job has ended, and the
+/// release reports the outcome.
 /// </summary>
 internal sealed class JobExecution(
     JobState state, JobStart start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time, ILogger log) : IDisposable
@@ -20,11 +21,11 @@ internal sealed class JobExecution(
 
     private ScheduledJobOptions Options => state.Options;
 
-    private string AfterLoss => start.IsAgainIfLost ? "Another instance starts it again." : state.AfterLastLoss;
+    private string AfterLoss => start.IsAgainIfLost ? "Another instance will restart the run." : state.AfterLastLoss;
 
     public async Task RunAsync()
     {
-        // A host whose time to stop is over ends the client, though the job may still be at it.
+        // After its shutdown timeout, the host disposes the client even if the job is still running.
         _run.OutlastClient();
         RunResult result = new() { Outcome = RunOutcome.Lost };
         Activity? span = JobTelemetry.Begin(_run, start.Late);
@@ -37,7 +38,7 @@ internal sealed class JobExecution(
             await using ITimer next = time.CreateTimer(_ => MeetNext(), null, UntilNext(), Timeout.InfiniteTimeSpan);
             result = await WorkAsync(over.Token);
         }
-        // Not the job's, but it didn't run.
+        // The exception did not come from the job, but the run still failed.
         catch (Exception e)
         {
             result = Fail(e);
@@ -51,17 +52,17 @@ internal sealed class JobExecution(
         }
     }
 
-    /// <summary>The instance is being stopped.</summary>
-    /// <param name="isTimeShort">The host's time for it is nearly over.</param>
+    /// <summary>Notifies the run that the instance is shutting down.</summary>
+    /// <param name="isTimeShort">Whether the host's shutdown timeout is nearly over.</param>
     public void StopWithInstance(bool isTimeShort)
     {
         if (isTimeShort || Options.OnStop == StoppedInstance.HandOver)
             Stop(StopReason.Instance);
     }
 
-    /// <summary>It was told to stop, and nobody can wait for it any longer.</summary>
+    /// <summary>Logs that the run ignored its cancellation and that the host cannot wait any longer.</summary>
     public void TellOutlastsHost() =>
-        JobLog.OutlastsHost(log, _run.Name, _run.ScheduledFor, $"When its session has expired, the run counts as lost. {AfterLoss}");
+        JobLog.OutlastsHost(log, _run.Name, _run.ScheduledFor, $"The run will count as lost when its session expires. {AfterLoss}");
 
     public void Dispose() => _stop.Dispose();
 
@@ -71,14 +72,14 @@ internal sealed class JobExecution(
             _reason = reason;
         try
         {
-            // Doesn't wait for what the job does when it hears of it.
+            // Do not wait for the job's cancellation callbacks.
             _ = _stop.CancelAsync().ContinueWith(
                 told => JobLog.FailedToStop(log, told.Exception!, _run.Name, _run.ScheduledFor),
                 CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         }
         catch (ObjectDisposedException)
         {
-            // It has ended meanwhile.
+            // The run has already ended.
             return;
         }
     }
@@ -131,28 +132,29 @@ internal sealed class JobExecution(
             && (Options.OnStop == StoppedInstance.HandOver || Options.OnLostRun == LostRun.StartAgain);
         string why = reason switch
         {
-            StopReason.Limit => $"Its {nameof(ScheduledJobOptions.TimeLimit)} of {Options.TimeLimit} was over.",
+            StopReason.Limit => $"The run exceeded its {nameof(ScheduledJobOptions.TimeLimit)} of {Options.TimeLimit}.",
             StopReason.NextRun => "The next run was due.",
-            StopReason.Instance => "The instance stops.",
-            _ => $"Somebody has asked for it: {_run.ReleaseReason}".TrimEnd(),
+            StopReason.Instance => "The instance is stopping.",
+            _ => $"A stop was requested: {_run.ReleaseReason}".TrimEnd(),
         };
         RunResult stopped = new() { Outcome = isHandedOver ? RunOutcome.HandedOver : RunOutcome.Stopped };
         if (!isHandedOver)
             stopped.Message = Shorten(why);
-        string next = isHandedOver ? "Another instance starts it again."
+        string next = isHandedOver ? "Another instance will restart the run."
             : reason == StopReason.Limit ? PlanRetry(stopped)
-            : "It is not started again.";
+            : "The run will not be restarted.";
         JobLog.Stopped(log, _run.Name, Duration(), _run.ScheduledFor, why, next);
         return stopped;
     }
 
-    /// <returns>What comes next, for people.</returns>
+    /// <summary>Sets the retry delay in <paramref name="result"/> if a retry remains.</summary>
+    /// <returns>A sentence for the log that says what happens next.</returns>
     private string PlanRetry(RunResult result)
     {
         if (Options.RetryDelayAfter(start.Failures + 1) is not { } delay)
-            return Options.Retries == 0 ? "It is not tried again: there are no Retries." : "It is not tried again: that was the last of its Retries.";
+            return Options.Retries == 0 ? "The run will not be retried because Retries is 0." : "The run will not be retried because all Retries have been used.";
         result.RetryAfterUs = (long)delay.TotalMicroseconds;
-        return $"It is tried again after {delay}.";
+        return $"The run will be retried after {delay}.";
     }
 
     private void TellBegin(TimeSpan late)
@@ -176,14 +178,14 @@ internal sealed class JobExecution(
         bool stops = Options.OnOverlap == Overlap.Stop;
         bool isLeftOut = Options is { OnOverlap: Overlap.Skip, OnMissedRuns: not MissedRuns.RunAll };
         JobLog.Overlaps(log, _run.Name, state.Schedule.InZone(time.GetUtcNow()), _run.ScheduledFor,
-            stops ? "it is told to stop." : isLeftOut ? "the next one is left out." : "the next one begins when it has ended.");
+            stops ? "the current run is being canceled." : isLeftOut ? "the next run is skipped." : "the next run starts when the current run ends.");
         if (stops)
             Stop(StopReason.NextRun);
     }
 
     private TimeSpan Duration() => time.GetElapsedTime(_began);
 
-    /// <summary>As the cluster keeps it.</summary>
+    /// <summary>Replaces control characters and truncates a message to the size that the cluster stores.</summary>
     private static string Shorten(string text)
     {
         StringBuilder kept = new();
@@ -201,7 +203,7 @@ internal sealed class JobExecution(
 
     private enum StopReason
     {
-        /// <summary>Not by this instance: somebody has asked for the lock.</summary>
+        /// <summary>This instance did not stop the run. Another client requested the release of the lock.</summary>
         None,
         Limit,
         NextRun,

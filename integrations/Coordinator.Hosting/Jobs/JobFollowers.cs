@@ -5,17 +5,23 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Puts jobs, and has the cluster tell of them: by one watch for each group that has any. Thread-safe.</summary>
+/// <summary>
+/// Registers jobs and follows their state with one watch for each group that has jobs. This class is thread-safe.
+/// </summary>
 internal sealed class JobFollowers(TimeProvider time, ILogger log, JobNews news)
 {
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupFollower> _groups = new();
     private readonly ConcurrentDictionary<JobState, GroupFollower> _ofJobs = new();
 
-    /// <summary>False: the session in which the job was put has ended, or putting it again may set right what the cluster says of it.</summary>
+    /// <summary>
+    /// Returns whether a job is being followed. It returns <see langword="false"/> if the job's session has ended, or
+    /// if registering the job again could correct its state in the cluster.
+    /// </summary>
     public bool IsFollowing(JobState state) =>
         _ofJobs.TryGetValue(state, out GroupFollower? follower) && follower.IsFollowing(state) && !state.IsToBePutAgain(time.GetUtcNow());
 
-    /// <param name="stopping">Ends the watch, too.</param>
+    /// <summary>Registers a job and starts following it.</summary>
+    /// <param name="stopping">Cancels the registration and also ends the watch.</param>
     public async Task FollowAsync(CoordinatorJobs jobs, JobState state, CancellationToken stopping)
     {
         int group = await jobs.GroupOfAsync(state.Name, stopping);

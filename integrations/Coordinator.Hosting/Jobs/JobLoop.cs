@@ -6,28 +6,32 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Waits for a job's next run and starts it, if no other instance does. Costs nothing between the runs: what the cluster knows of the job comes
-/// by itself.
+/// Waits for a job's next run and starts it unless another instance does. The loop does not poll between runs, because
+/// the cluster pushes changes to the job.
 /// </summary>
-/// <param name="execute">Begins a run that was granted; done when it has ended.</param>
+/// <param name="execute">Executes a granted run. Its task completes when the run has ended.</param>
 internal sealed class JobLoop(
     JobState state, CoordinatorClient client, JobFollowers followers, Func<JobStart, Task> execute, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(15);
 
-    /// <summary>Clocks are set, and timers don't hear of it: of long waits the last part is measured anew.</summary>
+    /// <summary>
+    /// The longest wait that uses a single timer. A longer wait is recomputed near its end, because timers do not
+    /// notice changes to the clock.
+    /// </summary>
     private static readonly TimeSpan WholeWaitMax = TimeSpan.FromMinutes(2);
     private const double FirstPart = 0.98;
 
     /// <summary>
-    /// Timers stand still while a machine sleeps, and don't hear of a clock that is set. A test's time does neither, and a year of it is skipped
-    /// at once.
+    /// The longest timer interval. System timers stop while the machine sleeps and do not notice changes to the clock.
+    /// A test clock has neither problem and must be able to skip a year quickly.
     /// </summary>
     private readonly TimeSpan _timerMax = time == TimeProvider.System ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(30);
 
     /// <summary>
-    /// For each instance, so that most of them see that a run has begun before they would ask for it. Who ran it last doesn't wait.
+    /// The random start delay per instance, so that most instances see that a run has started before they request it.
+    /// The instance that ran the job last does not wait.
     /// </summary>
     private static readonly TimeSpan TurnEach = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan TurnsMax = TimeSpan.FromMilliseconds(500);
@@ -36,12 +40,12 @@ internal sealed class JobLoop(
     private string? _trouble;
     private bool _isToldOccupied;
 
-    /// <summary>Until it is cancelled. A run may still be going on then.</summary>
+    /// <summary>Runs the loop until it is canceled. A run can still be in progress when it ends.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         while (true)
         {
-            // Taken first: whatever changes from here on ends the wait.
+            // Capture the signal first, so that any later change ends the wait.
             Task changed = state.Changed;
             try
             {
@@ -49,7 +53,7 @@ internal sealed class JobLoop(
                 {
                     await followers.FollowAsync(client.Jobs, state, stopping);
                     _trouble = null;
-                    // As when it was put in a session that gives way to another one just now.
+                    // This happens, for example, if the job was registered in a session that is just being replaced.
                     if (!followers.IsFollowing(state))
                         await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
                     continue;
@@ -62,7 +66,7 @@ internal sealed class JobLoop(
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
-                // An outage of hours is one warning, not one for each try.
+                // A long outage logs one warning, not one per attempt.
                 JobLog.NotReached(log, e.Message == _trouble ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 _trouble = e.Message;
                 await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
@@ -115,26 +119,30 @@ internal sealed class JobLoop(
         _trouble = null;
         if (stopping.IsCancellationRequested)
         {
-            // Another instance starts it, as if this one had not been here.
+            // Release the run as unused, so that another instance starts it normally.
             run.LeaveUnused();
             await run.ReleaseAsync(CancellationToken.None);
             return;
         }
         DateTimeOffset now = time.GetUtcNow();
         state.Started(step, run.FencingToken, now);
-        // Of a retry or of what somebody asked for nobody has waited since its time.
+        // Only a first attempt can be late. A retry or a manually requested run has not been waiting since its due
+        // time.
         _ = RunAsync(new JobStart(run, failures, step.Attempt == 1 ? now - due : TimeSpan.Zero, start.AgainIfLost));
     }
 
-    /// <summary>A run that ends its process would end all instances, one after the other, for ever.</summary>
-    /// <param name="restarts">How often it was started again without having failed.</param>
+    /// <summary>
+    /// Returns whether the run can be restarted if it is lost. The limit prevents a run that crashes its process from
+    /// crashing every instance in turn, forever.
+    /// </summary>
+    /// <param name="restarts">The number of earlier attempts that did not end in a failure.</param>
     private async Task<bool> MayBeLostOnceMoreAsync(DateTimeOffset due, int restarts, CancellationToken stopping)
     {
         if (state.Options.OnLostRun != LostRun.StartAgain)
             return false;
         if (restarts < state.Options.Restarts)
             return true;
-        // Instances that were stopped may have handed it over, which is no loss.
+        // Count only lost attempts, because handovers from stopping instances are not losses.
         JobDescription? job = await client.Jobs.GetAsync(state.Name, stopping);
         return job?.Runs.Count(run => run.ScheduledFor == due && run.Outcome == JobRunOutcome.Lost) < state.Options.Restarts;
     }
@@ -161,7 +169,7 @@ internal sealed class JobLoop(
         if (_isToldOccupied)
             return;
         HoldingDescription? held = await client.Locks.DescribeAsync(state.Name, stopping);
-        // It was another run, of which the news has come only now.
+        // Another run holds the lock, and its notification has only just arrived.
         if (state.Info?.Run is not null)
             return;
         _isToldOccupied = true;
@@ -173,13 +181,16 @@ internal sealed class JobLoop(
         TimeSpan remaining = until - time.GetUtcNow();
         TimeSpan wait = until == DateTimeOffset.MaxValue ? Timeout.InfiniteTimeSpan
             : remaining > WholeWaitMax ? remaining * FirstPart < _timerMax ? remaining * FirstPart : _timerMax
-            // Timers count whole milliseconds.
+            // Timers use whole milliseconds.
             : TimeSpan.FromMilliseconds(Math.Max(Math.Ceiling(remaining.TotalMilliseconds), 1));
         await changed.WaitAsync(wait, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         stopping.ThrowIfCancellationRequested();
     }
 
-    /// <summary>What the cluster knows of the job is another than was known here; all else has to do with the cluster.</summary>
+    /// <summary>
+    /// Returns whether an error means that this instance's view of the job is out of date. All other errors are
+    /// problems with the cluster.
+    /// </summary>
     private static bool IsAboutTheRun(ErrorCode code) => code is ErrorCode.RunNotDue or ErrorCode.RunAlreadyStarted
         or ErrorCode.ScheduleReplaced or ErrorCode.JobPaused or ErrorCode.JobNotFound;
 }

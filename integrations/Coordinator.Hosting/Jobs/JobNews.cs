@@ -4,10 +4,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Hosting;
 
-/// <summary>What this instance logs of what the cluster tells of a job.</summary>
+/// <summary>Logs the changes to a job that the cluster reports.</summary>
 internal sealed class JobNews(ILogger log)
 {
-    /// <param name="before">Null: nothing was known.</param>
+    /// <summary>Logs a changed schedule or a lost run.</summary>
+    /// <param name="before">
+    /// The previous state of the job, or <see langword="null"/> if this is the first update.
+    /// </param>
     public void Tell(CoordinatorJobs jobs, JobState state, JobInfo? before, JobInfo now)
     {
         bool isInForce = now.Schedule == state.Schedule.Text;
@@ -18,7 +21,7 @@ internal sealed class JobNews(ILogger log)
             JobLog.InForce(log, state.Name, state.Schedule.Text);
         if (now.Runs is not [{ Outcome: RunOutcome.Lost } last, ..])
             return;
-        // Where all instances had died, the first one that is back tells of it.
+        // If all instances had crashed, the first one to return logs the loss.
         bool isNew = before is null ? now.InstanceCount <= 1 : before.Runs.FirstOrDefault()?.Token != last.Token;
         if (isNew && state.IsEnded(last.Token))
             JobLog.EndNotTold(log, null, state.Name, DueOf(state, last), NextOf(state, now));
@@ -26,7 +29,9 @@ internal sealed class JobNews(ILogger log)
             _ = TellLostAsync(jobs, state, now);
     }
 
-    /// <summary>By one instance: the holder may be dead, and all others see it.</summary>
+    /// <summary>
+    /// Logs a lost run on only one instance. The holder might have crashed, and every other instance sees the loss.
+    /// </summary>
     private async Task TellLostAsync(CoordinatorJobs jobs, JobState state, JobInfo now)
     {
         try
@@ -37,7 +42,7 @@ internal sealed class JobNews(ILogger log)
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or ObjectDisposedException)
         {
-            // Twice is better than never.
+            // If the query fails, logging the loss twice is better than not logging it.
         }
         JobRunInfo lost = now.Runs[0];
         JobLog.LostElsewhere(log, state.Name, DueOf(state, lost), lost.Instance, NextOf(state, now));
@@ -46,7 +51,7 @@ internal sealed class JobNews(ILogger log)
     private static DateTimeOffset DueOf(JobState state, JobRunInfo run) =>
         state.Schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs));
 
-    /// <summary>What comes of the run that was lost last, for people.</summary>
+    /// <summary>Returns a sentence for the log that says what happens to the latest lost run.</summary>
     private static string NextOf(JobState state, JobInfo now) =>
-        now.Pending is not null || now.Run?.DueUnixMs == now.Runs[0].DueUnixMs ? "Another instance starts it again." : state.AfterLastLoss;
+        now.Pending is not null || now.Run?.DueUnixMs == now.Runs[0].DueUnixMs ? "Another instance will restart the run." : state.AfterLastLoss;
 }

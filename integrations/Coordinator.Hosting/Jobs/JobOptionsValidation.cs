@@ -2,8 +2,10 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Has a job's options checked when the host starts.</summary>
-/// <param name="section">Where they are written; null: in code.</param>
+/// <summary>Validates a job's options at host startup.</summary>
+/// <param name="section">
+/// The configuration section of the options, or <see langword="null"/> if they are set in code.
+/// </param>
 internal sealed class JobOptionsValidation(string job, string? section) : IValidateOptions<ScheduledJobOptions>
 {
     public ValidateOptionsResult Validate(string? name, ScheduledJobOptions options)

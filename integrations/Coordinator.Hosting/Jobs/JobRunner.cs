@@ -8,15 +8,17 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Runs the scheduled jobs of this instance, from when the application has started until it stops. Invariant: when it has stopped, no run goes
-/// on but those that have outlasted the host's time for it.
+/// Runs this instance's scheduled jobs from application start to shutdown. Invariant: after the runner has stopped, the
+/// only runs still in progress are those that exceeded the host's shutdown timeout.
 /// </summary>
 internal sealed class JobRunner(
     IEnumerable<JobDefinition> jobs, JobStates states, IServiceProvider services, IOptionsMonitor<ScheduledJobOptions> options,
     IServiceScopeFactory scopes, LeadersStopping leaders, TimeSpan shutdownTimeout, TimeProvider time, ILogger log)
     : BackgroundService, IHostedLifecycleService
 {
-    /// <summary>Runs have it to end when they are told to stop, and then the host's other services have as much.</summary>
+    /// <summary>
+    /// The maximum time that runs get to end after they are canceled. The host's other services then get the same time.
+    /// </summary>
     private static readonly TimeSpan LastPartMax = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -32,7 +34,7 @@ internal sealed class JobRunner(
         {
             JobState state = new(job.Name, options.Get(job.Name));
             state.Options.Scopes.Check(scopes);
-            // One that isn't there ends the host's start.
+            // Resolve the client now, so that a missing registration fails the host's startup.
             services.GetCoordinatorClient(state.Options.ClientKey);
             states.Add(state);
         }
@@ -45,7 +47,9 @@ internal sealed class JobRunner(
         return Task.CompletedTask;
     }
 
-    /// <summary>Before any other service is stopped: a run may need them.</summary>
+    /// <summary>
+    /// Stops the runs before any other service is stopped, because a run might depend on those services.
+    /// </summary>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
         leaders.Begin();
@@ -71,25 +75,25 @@ internal sealed class JobRunner(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenRegistration atEnd = stoppingToken.UnsafeRegister(_ => Stop(), null);
-        // Leader services may be asked first, and take their time.
+        // Leader services might be stopped first and take a long time.
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Stop(), null);
         JobFollowers followers = new(time, log, new JobNews(log));
         try
         {
             await _started.Task.WaitAsync(_stopping.Token);
             Task[] loops = [.. jobs.Select(job => RunAsync(job, followers))];
-            // One that fails is a fault of this program, and ends the host as any background service's does.
+            // A failing loop is a bug, and it stops the host like any failing background service.
             await foreach (Task loop in Task.WhenEach(loops))
                 await loop;
         }
         catch (Exception e) when (_stopping.IsCancellationRequested && e is OperationCanceledException or ObjectDisposedException)
         {
-            // The host stops.
+            // The host is stopping.
             return;
         }
     }
 
-    /// <summary>No run is begun any more, and those are told that are to be handed over.</summary>
+    /// <summary>Stops starting new runs and cancels the runs that are configured to be handed over.</summary>
     private void Stop()
     {
         Interlocked.CompareExchange(ref _stoppingSince, time.GetTimestamp(), 0);
@@ -98,7 +102,8 @@ internal sealed class JobRunner(
             run.StopWithInstance(isTimeShort: false);
     }
 
-    /// <param name="left">So much of the host's time is left to others, if the runs take longer.</param>
+    /// <summary>Waits for the runs in progress to end.</summary>
+    /// <param name="left">The part of the host's shutdown timeout to reserve if the runs take longer.</param>
     private async Task AwaitRunsAsync(TimeSpan left, CancellationToken timeIsUp)
     {
         TimeSpan rest = shutdownTimeout - left - time.GetElapsedTime(_stoppingSince);
@@ -123,7 +128,7 @@ internal sealed class JobRunner(
         _runs[execution] = ended.Task;
         try
         {
-            // Told to stop between the grant and here, it would not hear of it any more.
+            // A stop between the grant and this point would otherwise be missed.
             if (_stopping.IsCancellationRequested)
                 execution.StopWithInstance(isTimeShort: false);
             await execution.RunAsync();

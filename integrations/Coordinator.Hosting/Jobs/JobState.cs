@@ -3,15 +3,20 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Hosting;
 
-/// <summary>What this instance knows of one job: its own schedule, and what the cluster has told last. Thread-safe.</summary>
+/// <summary>
+/// This instance's view of one job, which consists of its own schedule and the latest state from the cluster. This
+/// class is thread-safe.
+/// </summary>
 internal sealed class JobState(string name, ScheduledJobOptions options)
 {
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(30);
 
-    /// <summary>Between two tries to have the cluster correct what a wrong clock has left.</summary>
+    /// <summary>
+    /// The interval between attempts to correct the cluster's job state after a wrong clock has affected it.
+    /// </summary>
     private static readonly TimeSpan CorrectionPause = TimeSpan.FromMinutes(1);
 
-    /// <summary>More than that between two clocks is no drift: one is wrong.</summary>
+    /// <summary>A larger difference between two clocks is not drift and means that one of them is wrong.</summary>
     private static readonly TimeSpan ClocksApart = TimeSpan.FromMinutes(5);
 
     private readonly Lock _gate = new();
@@ -36,15 +41,15 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
 
     public JobSchedule Schedule { get; } = JobSchedule.Parse(options.Schedule, options.TimeZone, name);
 
-    /// <summary>What becomes of a lost run that nobody starts again, for people.</summary>
+    /// <summary>A sentence for the log that explains why a lost run is not restarted.</summary>
     public string AfterLastLoss => Options.OnLostRun == LostRun.StartAgain
-        ? $"It is given up: that was the last of its {nameof(ScheduledJobOptions.Restarts)}."
-        : $"It is given up, as {nameof(ScheduledJobOptions.OnLostRun)} says.";
+        ? $"The run is abandoned because all {nameof(ScheduledJobOptions.Restarts)} have been used."
+        : $"The run is abandoned because {nameof(ScheduledJobOptions.OnLostRun)} is GiveUp.";
 
-    /// <summary>The session in which this instance has said that it can run the job; 0: in none.</summary>
+    /// <summary>The session in which this instance registered the job, or 0 if there is none.</summary>
     public long Session { get; set; }
 
-    /// <summary>Completed when anything here is another than when it was asked for.</summary>
+    /// <summary>A task that completes at the next change to this state.</summary>
     public Task Changed
     {
         get
@@ -54,7 +59,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         }
     }
 
-    /// <summary>Null: the cluster hasn't said anything yet.</summary>
+    /// <summary>The latest state from the cluster, or <see langword="null"/> if none has arrived yet.</summary>
     public JobInfo? Info
     {
         get
@@ -65,8 +70,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Another schedule is in force, and nobody has that one any more: now this instance's can come back. Or a clock was wrong, and the job
-    /// would stand still until the time that it has shown: put again, it goes by the present leader's.
+    /// Returns whether the job must be registered again. This is needed if a different schedule is in effect that no
+    /// instance uses anymore, so that this instance's schedule is restored. It is also needed if a wrong clock has left
+    /// the job blocked until a future time, because registering resets the job to the current leader's clock.
     /// </summary>
     public bool IsToBePutAgain(DateTimeOffset own)
     {
@@ -78,28 +84,29 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         }
     }
 
-    /// <summary>The cluster is told this instance's schedule.</summary>
+    /// <summary>Records that this instance is registering its schedule.</summary>
     public void Putting(DateTimeOffset own)
     {
         lock (_gate)
             (_isPut, _putAt) = (true, own);
     }
 
-    /// <summary>Perhaps it hasn't heard of it.</summary>
+    /// <summary>Records that the registration might not have reached the cluster.</summary>
     public void PutFailed()
     {
         lock (_gate)
             _isPut = false;
     }
 
-    /// <summary>Of the job's group.</summary>
+    /// <summary>Sets the leader clock of the job's group.</summary>
     public void Use(LeaderClock clock)
     {
         lock (_gate)
             _clock = clock;
     }
 
-    /// <returns>What was known before.</returns>
+    /// <summary>Applies an update from the cluster.</summary>
+    /// <returns>The previous state.</returns>
     public JobInfo? Tell(JobInfo info, DateTimeOffset own)
     {
         JobInfo? before;
@@ -109,9 +116,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             (_info, _toldAt, _notBefore, _isPut) = (info, own, default, false);
             if (info.Run is { StartedUnixMs: > 0 } run)
                 _clock.Seen(TimeOf(run.StartedUnixMs), own);
-            // Log time stands still while the cluster is away: what was known first is nearest to the truth.
+            // Log time stops while the cluster is unavailable, so the earliest estimate is the most accurate.
             DateTimeOffset now = _clock.Of(own);
-            // What has ended has ended before now, whatever clock has said when.
+            // A run that has ended cannot end in the future, whichever clock recorded its end.
             if (info.Runs is [var last, ..] && last.Token != _lastEnd?.Token)
                 _lastEnd = (last.Token, Earlier(EndOf(last), now));
             if (info.Runs is [{ Outcome: RunOutcome.Succeeded }, ..])
@@ -131,7 +138,10 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         changed.SetResult();
     }
 
-    /// <param name="own">This instance's time, as are those of the answer's <see cref="JobStep.At"/>.</param>
+    /// <summary>Returns the next step for the job.</summary>
+    /// <param name="own">
+    /// The current time on this instance's clock, which <see cref="JobStep.At"/> in the result also uses.
+    /// </param>
     public JobStep Next(DateTimeOffset own)
     {
         lock (_gate)
@@ -163,51 +173,56 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         Signal();
     }
 
-    /// <summary>This process has had that run, and tells itself how it ended.</summary>
+    /// <summary>Returns whether this process executed the run, in which case it logs the outcome itself.</summary>
     public bool HasRun(long token)
     {
         lock (_gate)
             return token == _lastToken;
     }
 
-    /// <summary>The job has ended while its lock was held, as far as this process knows.</summary>
+    /// <summary>Records that the run ended while, as far as this process knows, its lock was still held.</summary>
     public void HasEnded(long token)
     {
         lock (_gate)
             _endedToken = token;
     }
 
-    /// <summary>Whether <see cref="HasEnded"/> was said of that run.</summary>
+    /// <summary>Returns whether <see cref="HasEnded"/> was called for the run.</summary>
     public bool IsEnded(long token)
     {
         lock (_gate)
             return token == _endedToken;
     }
 
-    /// <summary>The cluster has refused to start it.</summary>
+    /// <summary>Handles the cluster's rejection of an attempt to start a run.</summary>
     public void Refused(JobStep step, ErrorCode code, DateTimeOffset own)
     {
         lock (_gate)
         {
             if (code == ErrorCode.RunNotDue && _info?.Pending?.DueUnixMs != step.Due!.Value.ToUnixTimeMilliseconds())
                 _clock.NotDueYet(step.Due.Value, own);
-            // Log time may lag behind.
+            // Log time can lag behind real time.
             else if (code == ErrorCode.RunNotDue)
                 _notBefore = own + TimeSpan.FromSeconds(1);
-            // What is known here is old: news is on its way.
+            // The local state is out of date, and an update is on its way.
             else
                 _notBefore = own + NewsPatience;
         }
     }
 
-    /// <summary>Somebody holds the lock without a run: nobody tells when it is free.</summary>
+    /// <summary>
+    /// Schedules another attempt while a client holds the lock without running the job, because its release triggers no
+    /// notification.
+    /// </summary>
     public void Occupied(DateTimeOffset own, TimeSpan pause)
     {
         lock (_gate)
             _notBefore = own + pause;
     }
 
-    /// <summary>When a run that is going on here has to make room for the next one, or could: this instance's time.</summary>
+    /// <summary>
+    /// Returns the time on this instance's clock at which the next run is due and would overlap the run in progress.
+    /// </summary>
     public DateTimeOffset? NextAfter(DateTimeOffset scheduledFor, DateTimeOffset own)
     {
         lock (_gate)
@@ -217,7 +232,8 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         }
     }
 
-    /// <returns>Why somebody should look at the job; null: all is well.</returns>
+    /// <summary>Checks the health of the job.</summary>
+    /// <returns>A description of the problem, or <see langword="null"/> if the job is healthy.</returns>
     public string? FindTrouble(DateTimeOffset own)
     {
         lock (_gate)
@@ -226,7 +242,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
                 return null;
             DateTimeOffset now = _clock.Of(own);
             DateTimeOffset since = _succeededAt ?? TimeOf(info.ScheduleSinceUnixMs);
-            // Resumed since then, it makes up for nothing that was due before.
+            // If the job was resumed since then, it does not catch up on earlier runs.
             DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);
             bool isOfRun = info.Run?.DueUnixMs == info.DueAfterUnixMs || info.Runs.Any(run => run.DueUnixMs == info.DueAfterUnixMs);
             if (!isOfRun && dueAfter > since && dueAfter <= now)
@@ -235,13 +251,13 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         }
     }
 
-    /// <summary>The cluster lets nothing be started that is due before a time that is far from now.</summary>
+    /// <summary>Returns whether the cluster blocks all runs that are due before a time far in the future.</summary>
     private bool IsAhead(JobInfo info, DateTimeOffset own) =>
         info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > ClocksApart;
 
     private JobView View(JobInfo info, DateTimeOffset own)
     {
-        // This instance's clock may have been ahead, and be set right.
+        // This instance's clock might have been ahead and been corrected since.
         DateTimeOffset startedUpTo = _startedUpTo - _clock.Of(own) > ClocksApart ? DateTimeOffset.MinValue : _startedUpTo;
         DateTimeOffset toldAt = _clock.Of(_toldAt);
         DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);

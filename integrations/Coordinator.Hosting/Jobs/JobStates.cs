@@ -2,7 +2,9 @@ using System.Collections.Concurrent;
 
 namespace Coordinator.Hosting;
 
-/// <summary>The jobs that this process runs, by name: none before the host has started. Thread-safe.</summary>
+/// <summary>
+/// The jobs that this process runs, by name. The collection is empty until the host starts. This class is thread-safe.
+/// </summary>
 internal sealed class JobStates
 {
     private readonly ConcurrentDictionary<string, JobState> _states = new(StringComparer.Ordinal);

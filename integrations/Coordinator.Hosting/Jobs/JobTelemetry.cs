@@ -5,28 +5,31 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
-/// <summary>What this process measures of the runs that it makes, and a span for each. Without a listener it costs a look at a flag.</summary>
+/// <summary>
+/// Records metrics and a span for each job run in this process. Without a listener, each call only checks a flag.
+/// </summary>
 internal static class JobTelemetry
 {
-    /// <summary>Of the meter, and of the source of the spans.</summary>
+    /// <summary>The name of the meter and the activity source.</summary>
     public const string Name = "Coordinator.Hosting";
 
     private static readonly ActivitySource Source = new(Name);
     private static readonly Meter Meter = new(Name);
 
-    /// <summary>From 10 ms to a day.</summary>
+    /// <summary>Histogram buckets from 10 ms to one day.</summary>
     private static readonly InstrumentAdvice<double> Durations = new()
     {
         HistogramBucketBoundaries = [0.01, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 600, 1800, 3600, 7200, 14400, 43200, 86400],
     };
 
     private static readonly Histogram<double> Runs = Meter.CreateHistogram(
-        "coordinator.job.run.duration", "s", "A run of a job, from its start to its end.", null, Durations);
+        "coordinator.job.run.duration", "s", "The duration of a job run.", null, Durations);
 
     private static readonly Histogram<double> Delays = Meter.CreateHistogram(
-        "coordinator.job.run.delay", "s", "From the time that a run was due to its start.", null, Durations);
+        "coordinator.job.run.delay", "s", "The time from when a job run was due until it started.", null, Durations);
 
-    /// <returns>Null: nobody listens, or this run is not sampled.</returns>
+    /// <summary>Records the delay of a run and starts its span.</summary>
+    /// <returns>The span, or <see langword="null"/> if there is no listener or the run is not sampled.</returns>
     public static Activity? Begin(JobRun run, TimeSpan delay)
     {
         try
@@ -39,7 +42,7 @@ internal static class JobTelemetry
             span?.SetTag("coordinator.token", run.FencingToken);
             return span;
         }
-        // Whoever listens and fails is no reason not to run a job.
+        // A failing listener must not prevent a job from running.
         catch (Exception)
         {
             return null;
@@ -61,7 +64,7 @@ internal static class JobTelemetry
             }
             span?.Dispose();
         }
-        // Nor to leave its end untold.
+        // A failing listener must not prevent the outcome from being reported.
         catch (Exception)
         {
             return;

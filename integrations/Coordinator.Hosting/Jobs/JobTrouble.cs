@@ -3,29 +3,35 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Whether a job does what it is for: what the health check tells.</summary>
+/// <summary>Determines the problem, if any, that the health check reports for a job.</summary>
 internal static class JobTrouble
 {
-    /// <param name="within">Null: a run has time until the next one is due.</param>
-    /// <param name="since">When it last succeeded, or was put if it never has, by the leader's clock, as <paramref name="now"/> is.</param>
+    /// <summary>Returns a description of the job's problem, or <see langword="null"/> if it is healthy.</summary>
+    /// <param name="within">
+    /// The time that a run has to succeed, or <see langword="null"/> to allow until the next run is due.
+    /// </param>
+    /// <param name="since">
+    /// The time of the last success, or of the registration if no run has succeeded. Like <paramref name="now"/>, it
+    /// uses the leader's clock.
+    /// </param>
     public static string? Find(JobSchedule schedule, TimeSpan? within, JobInfo job, DateTimeOffset since, DateTimeOffset now)
     {
-        // Whoever has resumed the job since knows of it.
+        // If the job was resumed since the failure, the operator already knows about it.
         if (job is { Run: null, Pending: null, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] } && last.DueUnixMs >= job.DueAfterUnixMs)
-            return $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(last.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} {Describe(last)}, and is not tried again.";
-        // The last one whose time to succeed is over.
+            return $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(last.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} {Describe(last)} and will not be retried.";
+        // The latest due time whose deadline for success has passed.
         DateTimeOffset? due = within is { } time
             ? schedule.UpTo(now - time)
             : schedule.UpTo(now) is { } latest ? schedule.UpTo(latest.AddTicks(-1)) : null;
         return due > since
-            ? $"No run has succeeded since {schedule.InZone(since):yyyy-MM-dd HH:mm:ss zzz}, and one was due at {due:yyyy-MM-dd HH:mm:ss zzz}."
+            ? $"No run has succeeded since {schedule.InZone(since):yyyy-MM-dd HH:mm:ss zzz}, although a run was due at {due:yyyy-MM-dd HH:mm:ss zzz}."
             : null;
     }
 
     private static string Describe(JobRunInfo run) => run.Outcome switch
     {
-        RunOutcome.Failed => $"has failed ({run.Message})",
+        RunOutcome.Failed => $"failed ({run.Message})",
         RunOutcome.Stopped => $"was stopped ({run.Message})",
-        _ => $"was lost with its instance, {run.Instance}",
+        _ => $"was lost on instance {run.Instance}",
     };
 }

@@ -2,19 +2,24 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>
-/// Work that is due by a schedule, of which one instance of the application starts each run:
-/// <see cref="ScheduledJobServiceCollectionExtensions.AddScheduledJob{TJob}(Microsoft.Extensions.DependencyInjection.IServiceCollection, string, Action{ScheduledJobOptions})"/>
-/// adds it. Each run has a new object in a scope of its own, so that scoped services can be injected.
-/// </summary>
+/// <summary>The base class for work that runs on a schedule. One instance of the application starts each run.</summary>
+/// <remarks>
+/// Register the job with
+/// <see cref="ScheduledJobServiceCollectionExtensions.AddScheduledJob{TJob}(Microsoft.Extensions.DependencyInjection.IServiceCollection, string, Action{ScheduledJobOptions})"/>.
+/// Each run creates a new object in its own service scope, so you can inject scoped services.
+/// </remarks>
 public abstract class ScheduledJob
 {
-    /// <summary>One run. It has succeeded when this returns, and failed when it throws.</summary>
+    /// <summary>Executes one run. The run succeeds if the method returns and fails if it throws.</summary>
     /// <param name="run">
-    /// What it is for, and the lock that it holds: its <see cref="HoldingHandle.FencingToken"/> goes with whatever is written, so that a
-    /// store can refuse what a paused instance writes after another one has begun.
+    /// The run's due time and lock. Pass its <see cref="HoldingHandle.FencingToken"/> with each write, so that the
+    /// store can reject late writes from a paused instance.
     /// </param>
-    /// <param name="stopping">Cancelled when it has to end: see <see cref="ScheduledJobOptions"/>, and when the lock is lost.</param>
+    /// <param name="stopping">
+    /// A token that is canceled when the lock is lost, or when the run must stop as configured in
+    /// <see cref="ScheduledJobOptions"/>.
+    /// </param>
+    /// <returns>A task that represents the run.</returns>
     protected abstract Task RunAsync(JobRun run, CancellationToken stopping);
 
     internal Task StartAsync(JobRun run, CancellationToken stopping) => RunAsync(run, stopping);

@@ -1,50 +1,62 @@
 namespace Coordinator.Hosting;
 
-/// <summary>What becomes of runs that were due when no instance was there, or the cluster wasn't.</summary>
+/// <summary>
+/// Specifies how to handle runs that were due while no instance was running or the cluster was unavailable.
+/// </summary>
 public enum MissedRuns
 {
-    /// <summary>One run, as soon as it can be, for the last of them.</summary>
+    /// <summary>Starts one run for the latest missed time as soon as possible.</summary>
     RunOnce,
 
     /// <summary>
-    /// Each has its run, the oldest first, and so have those that were due while another one was going on. What a schedule would have wanted
-    /// before it was put counts once.
+    /// Starts every missed run, oldest first, including runs that were due while another run was in progress. All
+    /// occurrences from before the schedule was registered count as one run.
     /// </summary>
     RunAll,
 
-    /// <summary>None: the job goes on with the next one. A run counts as missed if it can't begin within a minute.</summary>
+    /// <summary>
+    /// Skips missed runs and waits for the next due time. A run is missed if it cannot start within one minute.
+    /// </summary>
     Skip,
 }
 
-/// <summary>What happens when a run is still going on as the next one is due.</summary>
+/// <summary>Specifies what happens when a run is still in progress at the next due time.</summary>
 public enum Overlap
 {
-    /// <summary>The next one is left out.</summary>
+    /// <summary>Skips the next run.</summary>
     Skip,
 
-    /// <summary>The next one begins when the present one has ended.</summary>
+    /// <summary>Starts the next run when the current run ends.</summary>
     Wait,
 
-    /// <summary>The present one is told to stop, and the next one begins when it has.</summary>
+    /// <summary>Cancels the current run and starts the next run when it has ended.</summary>
     Stop,
 }
 
-/// <summary>What becomes of a run whose instance has died, was paused for too long, or has lost the cluster.</summary>
+/// <summary>
+/// Specifies how to handle a run whose instance crashed, was paused for too long, or lost contact with the cluster.
+/// </summary>
 public enum LostRun
 {
-    /// <summary>The run counts as started, and the job goes on with the next one.</summary>
+    /// <summary>Abandons the run and waits for the next due time.</summary>
     GiveUp,
 
-    /// <summary>Another instance starts the run again. What the first one still writes has to be refused: see FenceWrites.</summary>
+    /// <summary>
+    /// Restarts the run on another instance. The first attempt might still write, so fence its writes, for example with
+    /// <c>FenceWrites</c>.
+    /// </summary>
     StartAgain,
 }
 
-/// <summary>What becomes of a run whose instance is being stopped.</summary>
+/// <summary>Specifies how to handle a run whose instance is shutting down.</summary>
 public enum StoppedInstance
 {
-    /// <summary>The run may end. It is told to stop 10 s before the host's ShutdownTimeout is over, so that its other services have time, too.</summary>
+    /// <summary>
+    /// Lets the run finish. It is canceled 10 seconds before the host's <c>ShutdownTimeout</c> elapses, so that other
+    /// services also have time to stop.
+    /// </summary>
     Finish,
 
-    /// <summary>The run is told to stop, and another instance starts it again at once.</summary>
+    /// <summary>Cancels the run, and another instance restarts it immediately.</summary>
     HandOver,
 }

@@ -4,7 +4,7 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Hosting;
 
-/// <summary>When a job is run, and what happens when something comes between.</summary>
+/// <summary>Options that control when a scheduled job runs and how failures and interruptions are handled.</summary>
 public sealed class ScheduledJobOptions : IGuardedWorkOptions
 {
     private const int RetriesMax = 100;
@@ -13,49 +13,81 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     private static readonly TimeSpan LimitMax = TimeSpan.FromDays(30);
     private static readonly TimeSpan SuccessMax = TimeSpan.FromDays(366);
 
-    /// <summary>
-    /// A cron expression of five fields, or six with the seconds first, such as "0 2 * * *"; "@daily" and its like; or an interval, such as
-    /// "5m". An interval counts from midnight UTC, so that "15m" is at 0, 15, 30 and 45 minutes past.
-    /// </summary>
+    /// <summary>Gets or sets the schedule, which is required.</summary>
+    /// <value>
+    /// A cron expression with five fields (such as <c>0 2 * * *</c>) or with six fields that start with the seconds, a
+    /// macro such as <c>@daily</c>, or an interval such as <c>5m</c>.
+    /// </value>
+    /// <remarks>
+    /// An interval counts from midnight UTC, so <c>15m</c> is due at 0, 15, 30 and 45 minutes past the hour.
+    /// </remarks>
     public string Schedule { get; set; } = "";
 
-    /// <summary>Of the cron expression, such as "Europe/Berlin". What its clocks leave out or have twice is run once.</summary>
+    /// <summary>
+    /// Gets or sets the time zone of the cron expression, such as <c>Europe/Berlin</c>. The default is <c>UTC</c>.
+    /// </summary>
+    /// <remarks>A time that daylight saving skips or repeats runs once.</remarks>
     public string TimeZone { get; set; } = "UTC";
 
-    /// <summary>No instance was there, or the cluster wasn't, when runs were due.</summary>
+    /// <summary>
+    /// Gets or sets how to handle runs that were due while no instance was running or the cluster was unavailable. The
+    /// default is <see cref="MissedRuns.RunOnce"/>.
+    /// </summary>
     public MissedRuns OnMissedRuns { get; set; } = MissedRuns.RunOnce;
 
-    /// <summary>A run is still going on when the next one is due.</summary>
+    /// <summary>
+    /// Gets or sets what happens when a run is still in progress at the next due time. The default is
+    /// <see cref="Overlap.Skip"/>.
+    /// </summary>
     public Overlap OnOverlap { get; set; } = Overlap.Skip;
 
-    /// <summary>The instance that ran it has died, was paused for too long, or has lost the cluster.</summary>
+    /// <summary>
+    /// Gets or sets how to handle a run whose instance crashed, was paused for too long, or lost contact with the
+    /// cluster. The default is <see cref="LostRun.GiveUp"/>.
+    /// </summary>
     public LostRun OnLostRun { get; set; } = LostRun.GiveUp;
 
     /// <summary>
-    /// How often a run that was lost is started again, with <see cref="LostRun.StartAgain"/>: from 1 to 10. Then it is given up, as it may be what
-    /// ends its instances.
+    /// Gets or sets the maximum number of times that a lost run is restarted with <see cref="LostRun.StartAgain"/>.
     /// </summary>
+    /// <value>From 1 to 10. The default is 3.</value>
+    /// <remarks>The run is then abandoned, because it might be the cause of the crashes.</remarks>
     public int Restarts { get; set; } = 3;
 
-    /// <summary>The instance that runs it is being stopped.</summary>
+    /// <summary>
+    /// Gets or sets how to handle a run whose instance is shutting down. The default is
+    /// <see cref="StoppedInstance.Finish"/>.
+    /// </summary>
     public StoppedInstance OnStop { get; set; } = StoppedInstance.Finish;
 
-    /// <summary>How long a run may take, over 0, and at most 30 days; then it is told to stop, and counts as failed. Null: as long as it likes.</summary>
+    /// <summary>Gets or sets the maximum duration of a run, after which it is canceled and counts as failed.</summary>
+    /// <value>A positive time of at most 30 days. The default is <see langword="null"/>, which means no limit.</value>
     public TimeSpan? TimeLimit { get; set; }
 
-    /// <summary>How often a run that has failed is tried again, by any instance: at most 100.</summary>
+    /// <summary>Gets or sets the number of times that a failed run is retried, on any instance.</summary>
+    /// <value>From 0 to 100. The default is 0.</value>
     public int Retries { get; set; }
 
-    /// <summary>Before the first retry, at most 1 day; twice as long before each further one, up to 1 day.</summary>
+    /// <summary>
+    /// Gets or sets the delay before the first retry. The delay doubles for each further retry, up to one day.
+    /// </summary>
+    /// <value>From zero to one day. The default is one minute.</value>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// How long after its time a run may take to succeed, retries included, before the health check tells of it. Null: until the next one is
-    /// due. At most 366 days.
+    /// Gets or sets the time after its due time within which a run must succeed, including retries, before the health
+    /// check reports it.
     /// </summary>
+    /// <value>
+    /// A positive time of at most 366 days. The default is <see langword="null"/>, which allows until the next run is
+    /// due.
+    /// </value>
     public TimeSpan? SucceedsWithin { get; set; }
 
-    /// <summary>Of the client, where it was added with one.</summary>
+    /// <summary>
+    /// Gets or sets the service key of the client, if it was registered as a keyed service. The default is
+    /// <see langword="null"/>, which uses the default client.
+    /// </summary>
     public string? ClientKey { get; set; }
 
     internal GuardedWorkScopes Scopes { get; } = new();
@@ -64,7 +96,8 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
 
-    /// <returns>All that is wrong; each problem names the option.</returns>
+    /// <summary>Validates the options.</summary>
+    /// <returns>All problems, each of which names its option.</returns>
     internal IEnumerable<string> FindProblems(string job)
     {
         string? schedule = null;
@@ -87,20 +120,21 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
         if (!Enum.IsDefined(OnStop))
             yield return Unknown(nameof(OnStop), OnStop);
         if (Restarts is < 1 or > RestartsMax)
-            yield return $"{nameof(Restarts)} is {Restarts}, and has to be from 1 to {RestartsMax}.";
+            yield return $"{nameof(Restarts)} is {Restarts}, but must be from 1 to {RestartsMax}.";
         if (TimeLimit <= TimeSpan.Zero || TimeLimit > LimitMax)
-            yield return $"{nameof(TimeLimit)} is {TimeLimit}, and has to be over 0, and at most {LimitMax.Days} days. Leave it out for a run without a limit.";
+            yield return $"{nameof(TimeLimit)} is {TimeLimit}, but must be greater than 0 and at most {LimitMax.Days} days. Omit it to run without a limit.";
         if (Retries is < 0 or > RetriesMax)
-            yield return $"{nameof(Retries)} is {Retries}, and has to be from 0 to {RetriesMax}.";
+            yield return $"{nameof(Retries)} is {Retries}, but must be from 0 to {RetriesMax}.";
         if (RetryDelay < TimeSpan.Zero || RetryDelay > TimeMax)
-            yield return $"{nameof(RetryDelay)} is {RetryDelay}, and has to be from 0 to 1 day.";
+            yield return $"{nameof(RetryDelay)} is {RetryDelay}, but must be from 0 to 1 day.";
         if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > SuccessMax)
-            yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, and has to be over 0, and at most {SuccessMax.Days} days.";
+            yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, but must be greater than 0 and at most {SuccessMax.Days} days.";
     }
 
-    /// <param name="failures">Of this run so far.</param>
+    /// <summary>Returns the delay before the next retry, or <see langword="null"/> if no retry remains.</summary>
+    /// <param name="failures">The number of failed attempts of this run so far.</param>
     internal TimeSpan? RetryDelayAfter(int failures) => failures > Retries ? null : ExponentialBackoff.GetDelay(RetryDelay, TimeMax, failures - 1);
 
     private static string Unknown<T>(string option, T value) where T : struct, Enum =>
-        $"{option} is {value}, and has to be {string.Join(", ", Enum.GetNames<T>()[..^1])} or {Enum.GetNames<T>()[^1]}.";
+        $"{option} is {value}, but must be {string.Join(", ", Enum.GetNames<T>()[..^1])} or {Enum.GetNames<T>()[^1]}.";
 }

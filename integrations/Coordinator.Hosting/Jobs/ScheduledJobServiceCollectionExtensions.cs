@@ -8,19 +8,36 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Adds jobs that are due by a schedule, and of which one instance of the application starts each run.</summary>
+/// <summary>
+/// Provides extension methods that register scheduled jobs, whose runs are each started by one instance of the
+/// application.
+/// </summary>
 public static class ScheduledJobServiceCollectionExtensions
 {
     /// <summary>
-    /// Runs <typeparamref name="TJob"/> by a schedule, each run on one instance of all that use <paramref name="name"/>. It needs a
-    /// <see cref="Client.CoordinatorClient"/> among the services. May be called for several names.
+    /// Registers a job that runs on a schedule. Each run executes on one of the instances that register the same name.
     /// </summary>
-    /// <param name="name">Of the job, and of the lock that its runs hold, such as "billing/nightly".</param>
-    /// <param name="configure">Sets <see cref="ScheduledJobOptions.Schedule"/> at the least.</param>
-    /// <exception cref="ArgumentException">The name is none, or another job has it.</exception>
-    /// <example><code>
+    /// <remarks>
+    /// A <see cref="Client.CoordinatorClient"/> must be registered. You can call this method several times with
+    /// different names.
+    /// </remarks>
+    /// <typeparam name="TJob">The type of the job.</typeparam>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">
+    /// The name of the job and of the lock that its runs hold, such as <c>billing/nightly</c>.
+    /// </param>
+    /// <param name="configure">
+    /// A callback that sets the options. It must set <see cref="ScheduledJobOptions.Schedule"/>.
+    /// </param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is invalid or is already used by another job.
+    /// </exception>
+    /// <example>
+    /// <code>
     /// builder.Services.AddScheduledJob&lt;Billing&gt;("billing/nightly", job =&gt; job.Schedule = "0 2 * * *");
-    /// </code></example>
+    /// </code>
+    /// </example>
     public static IServiceCollection AddScheduledJob<TJob>(
         this IServiceCollection services, string name, Action<ScheduledJobOptions> configure)
         where TJob : ScheduledJob
@@ -29,13 +46,28 @@ public static class ScheduledJobServiceCollectionExtensions
         return Add<TJob>(services, name, null, configure);
     }
 
-    /// <summary>As the other one, with options from a section of the configuration.</summary>
-    /// <param name="section">
-    /// It has each option of <see cref="ScheduledJobOptions"/> by its name. Anything else in it is refused, as it is most likely a misspelt
-    /// option.
+    /// <summary>
+    /// Registers a job that runs on a schedule, with options from a configuration section. Each run executes on one of
+    /// the instances that register the same name.
+    /// </summary>
+    /// <remarks>
+    /// A <see cref="Client.CoordinatorClient"/> must be registered. You can call this method several times with
+    /// different names.
+    /// </remarks>
+    /// <typeparam name="TJob">The type of the job.</typeparam>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">
+    /// The name of the job and of the lock that its runs hold, such as <c>billing/nightly</c>.
     /// </param>
-    /// <param name="configure">Applied after the section.</param>
-    /// <inheritdoc cref="AddScheduledJob{TJob}(IServiceCollection, string, Action{ScheduledJobOptions})"/>
+    /// <param name="section">
+    /// The section that contains the <see cref="ScheduledJobOptions"/> by property name. Unknown keys are rejected,
+    /// because they are usually misspelled options.
+    /// </param>
+    /// <param name="configure">An optional callback that runs after the section has been applied.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is invalid or is already used by another job.
+    /// </exception>
     public static IServiceCollection AddScheduledJob<TJob>(
         this IServiceCollection services, string name, IConfigurationSection section, Action<ScheduledJobOptions>? configure = null)
         where TJob : ScheduledJob
@@ -50,9 +82,9 @@ public static class ScheduledJobServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         if (ResourceName.Problem(name) is { } problem)
-            throw new ArgumentException($"\"{name}\" can't be the name of a job. {problem}", nameof(name));
+            throw new ArgumentException($"\"{name}\" is not a valid job name. {problem}", nameof(name));
         if (services.Any(service => service.ServiceType == typeof(JobDefinition) && ((JobDefinition)service.ImplementationInstance!).Name == name))
-            throw new ArgumentException($"There is a job \"{name}\" already.", nameof(name));
+            throw new ArgumentException($"A job named \"{name}\" is already registered.", nameof(name));
 
         OptionsBuilder<ScheduledJobOptions> options = services.AddOptions<ScheduledJobOptions>(name).ValidateOnStart();
         if (section is not null)

@@ -2,24 +2,28 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>
-/// A background service that runs on one instance of the application at a time:
-/// <see cref="LeaderServiceCollectionExtensions.AddLeaderService"/> adds it. Each time that an instance comes to lead it makes a
-/// new object, in a scope of its own, so that nothing of an earlier time is left in it, and scoped services can be injected.
-/// </summary>
+/// <summary>The base class for a background service that runs on one instance of the application at a time.</summary>
+/// <remarks>
+/// Register the service with <see cref="LeaderServiceCollectionExtensions.AddLeaderService"/>. Each time an instance
+/// becomes the leader, it creates a new object in its own service scope. No state carries over from an earlier
+/// leadership, and you can inject scoped services.
+/// </remarks>
 public abstract class LeaderBackgroundService
 {
-    /// <summary>
-    /// The work. An exception ends this instance's leadership for a while; a return ends it until the process is started anew.
-    /// </summary>
+    /// <summary>Runs the service while this instance is the leader.</summary>
+    /// <remarks>
+    /// If the method throws, the instance resigns and campaigns again after a delay. If it returns without being
+    /// canceled, the instance does not campaign again until the process restarts.
+    /// </remarks>
     /// <param name="leadership">
-    /// Its <see cref="HoldingHandle.FencingToken"/> goes with whatever is written: a store that refuses a lower one than it has
-    /// seen is safe from a former leader that was paused and doesn't know yet.
+    /// The handle of the leadership. Pass its <see cref="HoldingHandle.FencingToken"/> with each write, so that the
+    /// store can reject late writes from a former leader that was paused.
     /// </param>
     /// <param name="stoppingToken">
-    /// Cancelled when this instance leads no longer: before another one can, when it stops, when somebody asks it to let go, and
-    /// when it has handed over.
+    /// A token that is canceled when the leadership is lost (before another instance can lead), when the host stops,
+    /// when a release is requested, or after a handover.
     /// </param>
+    /// <returns>A task that represents the work.</returns>
     protected abstract Task ExecuteAsync(HoldingHandle leadership, CancellationToken stoppingToken);
 
     internal Task RunAsync(HoldingHandle leadership, CancellationToken stoppingToken) => ExecuteAsync(leadership, stoppingToken);

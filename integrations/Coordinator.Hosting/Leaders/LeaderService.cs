@@ -5,15 +5,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
-/// <summary>
-/// Who leads: a service of its own, for whatever else the application does. Of several names for one
-/// <typeparamref name="TService"/> it is the first; the others are keyed services, by their names. Members are virtual, and a
-/// constructor protected, so that tests can put their own in its place.
-/// </summary>
+/// <summary>Reports the leadership of a leader service to the rest of the application.</summary>
+/// <remarks>
+/// Resolve this type from dependency injection. If one service type is registered under several names, the unkeyed
+/// service represents the first name, and each name is also available as a service key. The members are virtual, so
+/// that tests can substitute a mock.
+/// </remarks>
+/// <typeparam name="TService">The type of the leader service.</typeparam>
 public class LeaderService<TService>
     where TService : LeaderBackgroundService
 {
-    // Holders of a semaphore are told to nobody: they are asked for.
+    // The cluster does not push changes to a semaphore's holders, so they are polled.
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
     private readonly LeaderState _state;
@@ -25,26 +27,30 @@ public class LeaderService<TService>
         _client = client;
     }
 
+    /// <summary>Initializes a new instance of the <see cref="LeaderService{TService}"/> class for mocking.</summary>
     protected LeaderService()
     {
         _state = null!;
         _client = null!;
     }
 
-    /// <summary>Of the election.</summary>
+    /// <summary>Gets the name of the election.</summary>
     public virtual string Name => _state.Name;
 
     /// <summary>
-    /// Whether the service runs here and may, by a look at the clocks now. Whoever writes by that answer needs the fencing token
-    /// all the same.
+    /// Gets a value indicating whether the service is running on this instance and its leadership is currently valid.
     /// </summary>
+    /// <remarks>The value can change at any time, so writes must still use the fencing token.</remarks>
     public virtual bool IsLeading => _state.Leadership is { IsHeld: true };
 
-    /// <summary>
-    /// The leaders as they are now, and again after each change; none: nobody leads. What was in between two of them may be left
-    /// out; where there may be several leaders, that is what is shorter than 2 s. Goes on over lost connections, until it is
-    /// cancelled.
-    /// </summary>
+    /// <summary>Observes the leaders of the service.</summary>
+    /// <remarks>
+    /// The stream returns the current leaders first and then another item after each change, but it can skip
+    /// intermediate states. If several leaders are allowed, they are polled every 2 seconds. The stream resumes
+    /// automatically after a lost connection.
+    /// </remarks>
+    /// <param name="cancellationToken">A token that ends the stream.</param>
+    /// <returns>A stream of leader lists, in which an empty list means that no instance is the leader.</returns>
     public virtual IAsyncEnumerable<IReadOnlyList<Leader>> ObserveAsync(CancellationToken cancellationToken = default) =>
         ChangesAsync(_state.Options.Leaders == 1 ? ElectedAsync(cancellationToken) : HoldersAsync(cancellationToken), cancellationToken);
 
@@ -79,7 +85,9 @@ public class LeaderService<TService>
 
     private static bool IsPassing(ErrorCode code) => code == ErrorCode.Unauthenticated || ErrorRules.IsTransient(code);
 
-    /// <summary>Null: the cluster doesn't answer, or refuses for now.</summary>
+    /// <summary>
+    /// Reads the holders of the semaphore, or returns <see langword="null"/> after a timeout or a transient rejection.
+    /// </summary>
     private async Task<IReadOnlyList<Leader>?> HoldersNowAsync(CancellationToken cancellationToken)
     {
         try

@@ -6,28 +6,38 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Adds services that run on some of an application's instances only.</summary>
+/// <summary>
+/// Provides extension methods that register services that run on only a limited number of an application's instances.
+/// </summary>
 public static class LeaderServiceCollectionExtensions
 {
     /// <summary>
-    /// Runs <typeparamref name="TService"/> on one instance at a time of all that use <paramref name="name"/>. It needs a
-    /// <see cref="Client.CoordinatorClient"/> among the services. <see cref="LeaderService{TService}"/> tells the rest of the
-    /// application who leads. May be called for several names.
+    /// Registers a background service that runs on one instance at a time, among all instances that register the same
+    /// name.
     /// </summary>
-    /// <param name="name">Of the election, such as "orders/reports".</param>
-    /// <exception cref="ArgumentException">The name, or an option, is none.</exception>
+    /// <remarks>
+    /// A <see cref="Client.CoordinatorClient"/> must be registered. The method also registers
+    /// <see cref="LeaderService{TService}"/>, which reports the current leader. You can call this method several times
+    /// with different names.
+    /// </remarks>
+    /// <typeparam name="TService">The type of the service.</typeparam>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">The name of the election, such as <c>orders/reports</c>.</param>
+    /// <param name="configure">A callback that sets the options, or <see langword="null"/> to use the defaults.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">The name or an option is invalid.</exception>
     public static IServiceCollection AddLeaderService<TService>(
         this IServiceCollection services, string name, Action<LeaderServiceOptions>? configure = null)
         where TService : LeaderBackgroundService
     {
         ArgumentNullException.ThrowIfNull(services);
         if (ResourceName.Problem(name) is { } problem)
-            throw new ArgumentException($"\"{name}\" can't be the name of an election. {problem}", nameof(name));
+            throw new ArgumentException($"\"{name}\" is not a valid election name. {problem}", nameof(name));
         LeaderServiceOptions options = new();
         configure?.Invoke(options);
         options.Check();
 
-        // One object for each call: several services may share a name, and several names a service.
+        // Use a unique key for each call, because services can share a name and a service can have several names.
         object key = new();
         services.TryAddScoped<TService>();
         services.TryAddSingleton<LeadersStopping>();

@@ -3,34 +3,48 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
-/// <summary>How a leader service is run.</summary>
+/// <summary>Options that control how a leader service runs.</summary>
 public sealed class LeaderServiceOptions : IGuardedWorkOptions
 {
     /// <summary>
-    /// On how many instances it runs at a time: 1 to 1,000,000, the same on all of them. One is elected; several hold permits
-    /// of a semaphore. Of several, a floor keeps a former one out only when all who led before it have gone too.
+    /// Gets or sets the number of instances that run the service at the same time. All instances must use the same
+    /// value.
     /// </summary>
+    /// <value>From 1 to 1,000,000. The default is 1.</value>
+    /// <remarks>
+    /// A single leader is elected, whereas several leaders hold permits of a semaphore. With several leaders, the token
+    /// floor excludes a former leader only after all earlier leaders have also left.
+    /// </remarks>
     public int Leaders { get; set; } = 1;
 
-    /// <summary>What a leader publishes, such as its address: at most 1 KiB. By default its machine and process.</summary>
+    /// <summary>Gets or sets the value that a leader publishes, such as its address.</summary>
+    /// <value>At most 1 KiB of text. The default is the machine name and the process ID.</value>
     public string Value { get; set; } = $"{Environment.MachineName}/{Environment.ProcessId}";
 
-    /// <summary>Of the client, where it was added with one.</summary>
+    /// <summary>
+    /// Gets or sets the service key of the client, if it was registered as a keyed service. The default is
+    /// <see langword="null"/>, which uses the default client.
+    /// </summary>
     public string? ClientKey { get; set; }
 
     /// <summary>
-    /// How long this instance keeps out of the election after a fault of the service; twice as long after each further one, up
-    /// to <see cref="RetryDelayMax"/>, until it has led for so long.
+    /// Gets or sets the delay before this instance campaigns again after the service fails. The default is 1 second.
     /// </summary>
+    /// <remarks>
+    /// The delay doubles after each further failure, up to <see cref="RetryDelayMax"/>. It is reset after the instance
+    /// has been the leader for that maximum time.
+    /// </remarks>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <inheritdoc cref="RetryDelay"/>
+    /// <summary>Gets or sets the upper limit to which <see cref="RetryDelay"/> grows.</summary>
+    /// <value>From <see cref="RetryDelay"/> to one day. The default is one minute.</value>
     public TimeSpan RetryDelayMax { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// How long the service may go on after its token was cancelled. Then it is logged, and the process is no longer live to
-    /// its health check.
+    /// Gets or sets how long the service can continue after its token is canceled. After this time, an error is logged
+    /// and the liveness check fails.
     /// </summary>
+    /// <value>A positive time of at most one day. The default is 30 seconds.</value>
     public TimeSpan StopTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
     internal GuardedWorkScopes Scopes { get; } = new();
@@ -49,12 +63,12 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
         Require(RetryDelayMax >= RetryDelay && RetryDelayMax <= TimeSpan.FromDays(1), nameof(RetryDelayMax), RetryDelayMax,
             $"from {nameof(RetryDelay)} to 1 day");
         Require(StopTimeout > TimeSpan.Zero && StopTimeout <= TimeSpan.FromDays(1), nameof(StopTimeout), StopTimeout,
-            "over 0 and at most 1 day");
+            "greater than 0 and at most 1 day");
     }
 
     private static void Require(bool holds, string option, object value, string range)
     {
         if (!holds)
-            throw new ArgumentOutOfRangeException(option, value, $"{option} has to be {range}.");
+            throw new ArgumentOutOfRangeException(option, value, $"{option} must be {range}.");
     }
 }

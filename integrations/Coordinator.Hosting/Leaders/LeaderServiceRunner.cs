@@ -7,15 +7,19 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Campaigns, runs the service while this instance leads, and campaigns again. Invariant: the service never runs twice in this
-/// process, and leadership is given up only after it has ended; where leadership is lost, its token is cancelled first.
+/// Campaigns, runs the service while this instance is the leader, and campaigns again. Invariants: the service never
+/// runs twice concurrently in this process. The leadership is resigned only after the service has ended. If the
+/// leadership is lost, the service's token is canceled first.
 /// </summary>
 internal sealed class LeaderServiceRunner<TService>(
     LeaderState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
     LeadersStopping leaders, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : LeaderBackgroundService
 {
-    /// <summary>Where several lead, the others ask anew after this time: operators are warned of a wait of a quarter of an hour for a semaphore.</summary>
+    /// <summary>
+    /// With several leaders, standby instances restart their wait after this time, because a semaphore wait of 15
+    /// minutes alerts operators.
+    /// </summary>
     private static readonly TimeSpan PermitWait = TimeSpan.FromMinutes(10);
 
     private readonly LeaderServiceOptions _options = state.Options;
@@ -28,7 +32,10 @@ internal sealed class LeaderServiceRunner<TService>(
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Before any other service is stopped: another instance leads while this one is still at it.</summary>
+    /// <summary>
+    /// Stops the service before any other hosted service, so that another instance can lead while this one is still
+    /// shutting down.
+    /// </summary>
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
         leaders.Begin();
@@ -39,7 +46,7 @@ internal sealed class LeaderServiceRunner<TService>(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        // All leader services of the process are told at once, and not each when the one before has ended.
+        // Cancel all leader services of the process at once instead of one after another.
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Tell(stopping), null);
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Tell(stopping), null);
@@ -52,7 +59,7 @@ internal sealed class LeaderServiceRunner<TService>(
                 long began = time.GetTimestamp();
                 Exception? fault;
                 bool isDone;
-                // Released after the service has ended, and before anything else is waited for.
+                // Release the leadership after the service has ended and before any delay.
                 await using (leadership)
                     (isDone, fault) = await LeadAsync(leadership, stopping.Token);
                 if (isDone)
@@ -68,17 +75,21 @@ internal sealed class LeaderServiceRunner<TService>(
         }
         catch (Exception e) when (stopping.IsCancellationRequested && e is OperationCanceledException or ObjectDisposedException)
         {
-            // The host stops.
+            // The host is stopping.
             return;
         }
     }
 
-    /// <summary>Doesn't wait for what the service does when it hears of it: others are still to be told.</summary>
+    /// <summary>
+    /// Cancels the token without waiting for the service's callbacks, because other services still have to be notified.
+    /// </summary>
     private void Tell(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
         told => LeaderLog.FailedToEnd(log, told.Exception!, state.Name),
         CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
 
-    /// <summary>Until this instance leads, however long the cluster is away.</summary>
+    /// <summary>
+    /// Campaigns until this instance is the leader, retrying for as long as the cluster is unavailable.
+    /// </summary>
     private async Task<HoldingHandle> CampaignAsync(CancellationToken stopping)
     {
         ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
@@ -87,7 +98,7 @@ internal sealed class LeaderServiceRunner<TService>(
         {
             try
             {
-                // Who stands by works on meanwhile, so its wait is no part of a deadlock.
+                // A standby instance continues its other work, so its wait cannot be part of a deadlock.
                 AcquireOptions standby = new() { RefusesDeadlock = false };
                 if (_options.Leaders == 1)
                     return await client.Elections.CampaignAsync(state.Name, _options.Value, standby, stopping);
@@ -98,7 +109,7 @@ internal sealed class LeaderServiceRunner<TService>(
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
-                // An outage of hours is one warning, not one for each try.
+                // A long outage logs one warning, not one per attempt.
                 LeaderLog.NotCampaigned(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 known = e.Message;
             }
@@ -108,15 +119,17 @@ internal sealed class LeaderServiceRunner<TService>(
 
     private async Task<(bool IsDone, Exception? Fault)> LeadAsync(HoldingHandle leadership, CancellationToken stopping)
     {
-        // Before the cluster can give the leadership to another, and whatever the service has put on its handle's LostToken.
+        // This token is canceled before the cluster can elect another leader, even if the service's LostToken callbacks
+        // block.
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(
             stopping, leadership.LostApart, leadership.ReleaseRequested);
         using CancellationTokenSource term = CancellationTokenSource.CreateLinkedTokenSource(over.Token);
         await using ITimer overdue = time.CreateTimer(_ => BecomeOverdue(leadership), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        // The latest callback is called first: before the service's own, which may block.
+        // Callbacks run in reverse order of registration, so this one runs before the service's callbacks, which can
+        // block.
         using CancellationTokenRegistration ended =
             over.Token.UnsafeRegister(_ => overdue.Change(_options.StopTimeout, Timeout.InfiniteTimeSpan), null);
-        // A host whose time to stop is over ends the client, though the service may still be at it.
+        // After its shutdown timeout, the host disposes the client even if the service is still running.
         leadership.OutlastClient();
         LeaderLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
@@ -142,7 +155,7 @@ internal sealed class LeaderServiceRunner<TService>(
         }
         catch (Exception e) when (IsOver() && Endings.IsOrderly(e))
         {
-            // As it was told.
+            // The service stopped as requested.
         }
         catch (Exception e) when (IsOver())
         {
@@ -159,12 +172,12 @@ internal sealed class LeaderServiceRunner<TService>(
         LeaderLog.LeadsNoLonger(log, state.Name, ReasonOf(leadership, stopping));
         return (false, null);
 
-        // The service may know of a loss or a request to let go, or have handed over, a moment before its token is cancelled.
+        // The service can observe a loss, a release request or its own handover just before its token is canceled.
         bool IsOver() => term.IsCancellationRequested || leadership.ReleaseRequested.IsCancellationRequested
             || leadership.LostToken.IsCancellationRequested;
     }
 
-    /// <summary>It was disposed of without being stopped, as tests do.</summary>
+    /// <summary>Returns whether the host was disposed without being stopped, which is common in tests.</summary>
     private bool IsHostGone()
     {
         try
@@ -185,7 +198,7 @@ internal sealed class LeaderServiceRunner<TService>(
     }
 
     private static string ReasonOf(HoldingHandle leadership, CancellationToken stopping) =>
-        stopping.IsCancellationRequested ? "it stops."
-        : leadership.ReleaseReason is { } reason ? $"it was asked to let go. {reason}"
-        : "it has lost the leadership, or handed it over.";
+        stopping.IsCancellationRequested ? "the host is stopping."
+        : leadership.ReleaseReason is { } reason ? $"a release was requested. {reason}"
+        : "the leadership was lost or handed over.";
 }

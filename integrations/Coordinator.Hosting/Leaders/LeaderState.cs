@@ -2,7 +2,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>What is known in this process of one leader service. Thread-safe.</summary>
+/// <summary>The state of one leader service in this process. This class is thread-safe.</summary>
 internal sealed class LeaderState(string name, LeaderServiceOptions options)
 {
     private volatile HoldingHandle? _leadership;
@@ -12,17 +12,20 @@ internal sealed class LeaderState(string name, LeaderServiceOptions options)
 
     public LeaderServiceOptions Options { get; } = options;
 
-    /// <summary>While the service runs here; null: it doesn't.</summary>
+    /// <summary>
+    /// The handle of the leadership while the service runs on this instance, or <see langword="null"/> otherwise.
+    /// </summary>
     public HoldingHandle? Leadership
     {
         get => _leadership;
         set => _leadership = value;
     }
 
-    /// <summary>The service goes on, long after it was told to end.</summary>
+    /// <summary>Whether the service is still running after its stop timeout.</summary>
     public bool IsOverdue => _overdue is { } overdue && overdue == _leadership;
 
-    /// <returns>False: the service has ended meanwhile.</returns>
+    /// <summary>Marks the service as overdue.</summary>
+    /// <returns><see langword="false"/> if the service has already ended.</returns>
     public bool TryBecomeOverdue(HoldingHandle leadership)
     {
         _overdue = leadership;

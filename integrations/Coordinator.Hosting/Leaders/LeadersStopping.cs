@@ -1,8 +1,8 @@
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Tells all leader services of a host at once that it stops. A host that is stopped by its own <c>StopAsync</c> asks one service after the
-/// other, and says so to the application only when all of them have ended.
+/// Notifies all leader services at once that the host is stopping. When a host is stopped through <c>StopAsync</c>, it
+/// stops its services one at a time and notifies the application only after all of them have ended.
 /// </summary>
 internal sealed class LeadersStopping : IDisposable
 {

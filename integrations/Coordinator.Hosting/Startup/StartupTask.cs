@@ -3,17 +3,25 @@ using Coordinator.Client;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Work that each instance does when it starts, one instance at a time, and before it serves, such as the migration of a database:
-/// <see cref="StartupTaskServiceCollectionExtensions.AddStartupTask{TTask}"/> adds it. It finds its work done if another instance came first.
+/// The base class for work that each instance runs at startup before it serves requests, such as a database migration.
+/// Only one instance runs the task at a time.
 /// </summary>
+/// <remarks>
+/// Register the task with <see cref="StartupTaskServiceCollectionExtensions.AddStartupTask{TTask}"/>. The task must be
+/// idempotent, because another instance might already have done the work.
+/// </remarks>
 public abstract class StartupTask
 {
-    /// <summary>The work. An exception ends the start of the host.</summary>
+    /// <summary>Runs the task. An exception fails the host's startup.</summary>
     /// <param name="held">
-    /// The lock with the task's name. Its <see cref="HoldingHandle.FencingToken"/> goes with whatever is written, so that a store can refuse what
-    /// a paused instance writes after another one has begun.
+    /// The lock with the task's name. Pass its <see cref="HoldingHandle.FencingToken"/> with each write, so that the
+    /// store can reject late writes from a paused instance.
     /// </param>
-    /// <param name="stopping">Cancelled when the start is given up, and when the lock is lost: then the task begins again.</param>
+    /// <param name="stopping">
+    /// A token that is canceled when the startup is aborted or the lock is lost. After a lost lock, the task runs
+    /// again.
+    /// </param>
+    /// <returns>A task that represents the work.</returns>
     protected abstract Task RunAsync(HoldingHandle held, CancellationToken stopping);
 
     internal Task StartAsync(HoldingHandle held, CancellationToken stopping) => RunAsync(held, stopping);

@@ -1,5 +1,5 @@
 namespace Coordinator.Hosting;
 
-/// <summary>A startup task that the application has added.</summary>
-/// <param name="Create">From the services of its scope.</param>
+/// <summary>A startup task that the application has registered.</summary>
+/// <param name="Create">Creates the task from the services of its scope.</param>
 internal sealed record StartupTaskDefinition(string Name, StartupTaskOptions Options, Func<IServiceProvider, StartupTask> Create);

@@ -2,10 +2,13 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>How a startup task is run.</summary>
+/// <summary>Options that control how a startup task runs.</summary>
 public sealed class StartupTaskOptions : IGuardedWorkOptions
 {
-    /// <summary>Of the client, where it was added with one.</summary>
+    /// <summary>
+    /// Gets or sets the service key of the client, if it was registered as a keyed service. The default is
+    /// <see langword="null"/>, which uses the default client.
+    /// </summary>
     public string? ClientKey { get; set; }
 
     internal GuardedWorkScopes Scopes { get; } = new();

@@ -5,11 +5,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Runs one startup task, under its lock.</summary>
+/// <summary>Runs one startup task while holding its lock.</summary>
 internal sealed class StartupTaskRunner(
     StartupTaskDefinition task, CoordinatorClient client, IServiceScopeFactory scopes, TimeProvider time, ILogger log)
 {
-    /// <summary>A wait of so long is told, with those who are before this instance.</summary>
+    /// <summary>A wait that lasts this long is logged, together with the holders of the lock.</summary>
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
@@ -25,7 +25,7 @@ internal sealed class StartupTaskRunner(
         }
     }
 
-    /// <summary>However long the cluster is away.</summary>
+    /// <summary>Acquires the task's lock, retrying for as long as the cluster is unavailable.</summary>
     private async Task<LockHandle> AcquireAsync(CancellationToken cancellationToken)
     {
         ExponentialBackoff pause = new(PauseMin, PauseMax);
@@ -42,7 +42,7 @@ internal sealed class StartupTaskRunner(
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
-                // An outage of hours is one warning, not one for each try.
+                // A long outage logs one warning, not one per attempt.
                 JobLog.TaskNotReached(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, task.Name, e.Message);
                 known = e.Message;
             }
@@ -58,11 +58,12 @@ internal sealed class StartupTaskRunner(
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException)
         {
-            // The acquire itself says what is wrong.
+            // The acquire reports the problem itself.
         }
     }
 
-    /// <returns>False: its lock was lost meanwhile.</returns>
+    /// <summary>Runs the task once.</summary>
+    /// <returns><see langword="false"/> if the lock was lost before the task ended.</returns>
     private async Task<bool> TryRunAsync(LockHandle held, CancellationToken cancellationToken)
     {
         long began = time.GetTimestamp();

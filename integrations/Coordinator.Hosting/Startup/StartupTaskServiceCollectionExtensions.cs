@@ -6,23 +6,33 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Adds what instances do one after the other before they serve.</summary>
+/// <summary>
+/// Provides extension methods that register tasks that instances run one at a time before they serve requests.
+/// </summary>
 public static class StartupTaskServiceCollectionExtensions
 {
     /// <summary>
-    /// Runs <typeparamref name="TTask"/> at every start of the host, before any of its services is started, and on one instance at a time of all
-    /// that use <paramref name="name"/>. Until the cluster can be reached the host waits. Several tasks run in the order in which they were added.
-    /// Where the locks are those of the application's own Orleans, a task runs when that has started, and has to be added after it.
+    /// Registers a task that runs at every host startup, before any hosted service starts. Of the instances that
+    /// register the same name, only one runs the task at a time.
     /// </summary>
-    /// <param name="name">Of the lock that it holds meanwhile, such as "shop/migrate".</param>
-    /// <exception cref="ArgumentException">The name is none.</exception>
+    /// <remarks>
+    /// The host waits until the cluster is reachable. Several tasks run in the order in which they were registered. If
+    /// the application's own Orleans provides the locks, the task runs after Orleans has started and must be registered
+    /// after it.
+    /// </remarks>
+    /// <typeparam name="TTask">The type of the task.</typeparam>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">The name of the lock that the task holds, such as <c>shop/migrate</c>.</param>
+    /// <param name="configure">A callback that sets the options, or <see langword="null"/> to use the defaults.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
     public static IServiceCollection AddStartupTask<TTask>(
         this IServiceCollection services, string name, Action<StartupTaskOptions>? configure = null)
         where TTask : StartupTask
     {
         ArgumentNullException.ThrowIfNull(services);
         if (ResourceName.Problem(name) is { } problem)
-            throw new ArgumentException($"\"{name}\" can't be the name of a startup task. {problem}", nameof(name));
+            throw new ArgumentException($"\"{name}\" is not a valid startup task name. {problem}", nameof(name));
         StartupTaskOptions options = new();
         configure?.Invoke(options);
         services.TryAddScoped<TTask>();

@@ -7,15 +7,15 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Runs the startup tasks of this instance, one after the other in the order in which they were added, also where the host starts its services all
-/// at once. The host's other services begin when they have ended.
+/// Runs this instance's startup tasks sequentially in registration order, even if the host starts its services
+/// concurrently. The host's other services start after the tasks have completed.
 /// </summary>
 internal sealed class StartupTasks(
     IEnumerable<StartupTaskDefinition> tasks, IServiceProvider services, IServiceScopeFactory scopes, TimeProvider time, ILogger log) : IHostedLifecycleService
 {
     public Task StartingAsync(CancellationToken cancellationToken) => RunAsync(areOverGrains: false, cancellationToken);
 
-    /// <summary>Those that need the application's own Orleans, which is one of the host's services.</summary>
+    /// <summary>Runs the tasks that need the application's own Orleans, which is itself a hosted service.</summary>
     public Task StartAsync(CancellationToken cancellationToken) => RunAsync(areOverGrains: true, cancellationToken);
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -36,7 +36,7 @@ internal sealed class StartupTasks(
             if (areOverGrains && IsBeforeOrleans())
             {
                 throw new InvalidOperationException(
-                    $"Startup task \"{task.Name}\" takes its lock from the application's Orleans, and would wait for it for ever: call AddStartupTask after UseOrleans or UseOrleansClient.");
+                    $"Startup task \"{task.Name}\" acquires its lock through Orleans, which would start only after the task. Call AddStartupTask after UseOrleans or UseOrleansClient.");
             }
             await new StartupTaskRunner(task, client, scopes, time, log).RunAsync(cancellationToken);
         }

@@ -12,30 +12,42 @@ using Npgsql;
 
 namespace Coordinator.InApplication;
 
-/// <summary>
-/// An instance that reaches the others through the database alone. One of them, the <see cref="Keeper"/>, runs the peers; the others send it what their clients
-/// ask, as a silo without a peer does. Invariant: whoever is the keeper, clients keep their connection here.
-/// </summary>
+/// <summary>The host of an instance that communicates with other instances only through the database.</summary>
+/// <remarks>
+/// The primary instance (<see cref="Keeper"/>) runs the peers. The other instances forward their clients' requests to
+/// it, like a silo without a peer. Clients keep their local connection when the primary changes.
+/// </remarks>
 internal sealed class DatabaseHost : SiloHost
 {
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>After the peers could not run here, which another instance may be able to.</summary>
+    /// <summary>
+    /// The delay before this instance tries to become the primary again after the peers could not run here. Another
+    /// instance may succeed in the meantime.
+    /// </summary>
     private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(5);
 
-    /// <summary>After all connections broke the keeper takes its row back at once.</summary>
+    /// <summary>
+    /// How long the primary must be disconnected before another instance takes over. After all connections break, the
+    /// primary reclaims its row immediately.
+    /// </summary>
     private static readonly TimeSpan GoneMin = TimeSpan.FromSeconds(2);
 
-    /// <summary>The same after a fail-over. Others may reach the new server much sooner, but the keeper alone knows that nothing was lost.</summary>
+    /// <summary>
+    /// The takeover delay after a database failover. Other instances may reach the new server much sooner, but only the
+    /// primary can verify that no data was lost.
+    /// </summary>
     private static readonly TimeSpan FailedOverMin = TimeSpan.FromSeconds(30);
 
-    /// <summary>Peers that ran for less have failed.</summary>
+    /// <summary>Peers that stop sooner than this count as a failure.</summary>
     private static readonly TimeSpan RanMin = TimeSpan.FromSeconds(5);
     private const int FailuresMax = 3;
 
-    /// <summary>Between two looks of the others at how far the log has come. Whatever matters to them they are told at once.</summary>
+    /// <summary>
+    /// The minimum interval between updates that only report log progress. Other changes are sent immediately.
+    /// </summary>
     private static readonly TimeSpan NumbersInterval = TimeSpan.FromSeconds(5);
 
     private readonly string _name = $"{Environment.MachineName}/{Guid.NewGuid().ToString()[..4]}";
@@ -58,13 +70,14 @@ internal sealed class DatabaseHost : SiloHost
     private SiloFacts? _told;
     private long _toldAt;
 
-    // Of the loop alone.
+    // These fields are used only by the main loop.
     private Guid? _formerAddress;
     private (long Since, TimeSpan For) _refused;
     private int _failures;
 
-    /// <param name="log">The application's.</param>
-    /// <param name="loggers">For the peers.</param>
+    /// <summary>Starts the host.</summary>
+    /// <param name="log">The application's logger.</param>
+    /// <param name="loggers">The logger factory for the peers.</param>
     public DatabaseHost(InstanceDatabase database, CoordinatorOptions options, ILogger log, ILoggerFactory loggers)
     {
         _database = database;
@@ -93,12 +106,14 @@ internal sealed class DatabaseHost : SiloHost
         _running = Task.Run(RunAsync);
     }
 
-    /// <summary>The cluster's id, as soon as that is known.</summary>
+    /// <summary>Completes with the cluster id when it is known.</summary>
     public Task<Guid> Founded => _founded.Task;
 
     public override bool IsReady => _founded.Task.IsCompletedSuccessfully && _gateways.All(gateway => gateway.IsReady);
 
-    /// <summary>Also ends when instances are to reach each other directly again.</summary>
+    /// <summary>
+    /// Faults when the host fails, and completes when the instances switch back to direct connections.
+    /// </summary>
     public override Task Failed => _failed.Task;
 
     protected override IReadOnlyList<GroupGateway> Gateways => _gateways;
@@ -115,8 +130,8 @@ internal sealed class DatabaseHost : SiloHost
         _stopping.Dispose();
     }
 
-    /// <summary>Until one of them has ended, or this instance stops.</summary>
-    /// <exception cref="Exception">A connection to the database broke.</exception>
+    /// <summary>Waits until one of the tasks completes or this instance stops.</summary>
+    /// <exception cref="Exception">A database connection broke.</exception>
     private async Task WaitAsync(MessageTable table, params Task[] tasks)
     {
         await Task.WhenAny([table.Ended, _stopped, .. tasks]);
@@ -138,7 +153,7 @@ internal sealed class DatabaseHost : SiloHost
                 }
                 catch (Exception e) when ((DatabaseConnections.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
                 {
-                    // Without the database nobody is served; the peers here find that out themselves.
+                    // Nothing can be served without the database. Local peers detect the outage themselves.
                     await Task.Delay(Pause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
             }
@@ -154,11 +169,15 @@ internal sealed class DatabaseHost : SiloHost
         }
     }
 
-    /// <summary>Somebody has dropped the tables: they are made anew when an instance starts.</summary>
+    /// <summary>
+    /// Returns whether the tables or the database were dropped. They are recreated when an instance starts.
+    /// </summary>
     private static bool IsEmptied(Exception e) =>
         e is PostgresException { SqlState: PostgresErrorCodes.UndefinedTable } || InstanceDatabase.IsMissing(e);
 
-    /// <summary>Ends when this instance stops, or instances are to reach each other directly again.</summary>
+    /// <summary>
+    /// Acts as the primary or follows it until this instance stops or the instances switch back to direct connections.
+    /// </summary>
     private async Task TakePartAsync(MessageTable table)
     {
         Guid? silent = null;
@@ -181,14 +200,15 @@ internal sealed class DatabaseHost : SiloHost
                 _formerAddress = table.Address;
             await WaitAsync(table, changed, Task.Delay(Pause));
         }
-        // Open requests are answered first: those who have asked hear that they can ask the next keeper.
+        // Stop the peers first, so that pending requests get a response that lets their senders retry with the next
+        // primary.
         await StopPeersAsync();
         if (_formerAddress == table.Address)
             await table.LeaveAsync(CancellationToken.None);
         await StopKeepingAsync();
     }
 
-    /// <summary>Runs the peers while this instance is the keeper.</summary>
+    /// <summary>Runs the peers while this instance is the primary.</summary>
     private async Task KeepAsync(MessageTable table)
     {
         long since = Stopwatch.GetTimestamp();
@@ -220,7 +240,7 @@ internal sealed class DatabaseHost : SiloHost
         }
     }
 
-    /// <summary>Leaves it to another instance.</summary>
+    /// <summary>Gives up the primary role, so that another instance can take it.</summary>
     private async Task RefuseAsync(MessageTable table, string why, TimeSpan pause)
     {
         InstanceLog.TakesNoPart(_log, why);
@@ -230,14 +250,15 @@ internal sealed class DatabaseHost : SiloHost
         await table.LeaveAsync(_stopping.Token);
     }
 
-    /// <summary>Asks the keeper, as long as it is that.</summary>
-    /// <returns>False: it has fallen silent.</returns>
+    /// <summary>Forwards requests to the given primary for as long as it has that role.</summary>
+    /// <returns>False if the primary became unresponsive.</returns>
     private async Task<bool> FollowAsync(MessageTable table, Keeper keeper)
     {
         await StopKeepingAsync();
         InstanceLink link = new(table.Connect(keeper.Address!.Value), keeper.Name, begins: true, _context);
         link.Tell(new SiloFacts { Silo = _name, SupportedLevel = ReplicaOptionsOf(_options).SupportedLevel });
-        // What the keeper tells at once counts only from whom this instance asks.
+        // Set the target before the link runs, because the primary's first facts are accepted only from the current
+        // target.
         _link = link;
         Reach(keeper.Name);
         Task running = link.RunAsync();
@@ -277,8 +298,8 @@ internal sealed class DatabaseHost : SiloHost
         Reach("");
     }
 
-    /// <summary>From now on this instance's requests go there.</summary>
-    /// <param name="keeper">Empty: nowhere, they wait.</param>
+    /// <summary>Routes this instance's requests to a primary.</summary>
+    /// <param name="keeper">The primary's name, or empty to make requests wait.</param>
     private void Reach(string keeper)
     {
         string before = _keeper;
@@ -292,7 +313,7 @@ internal sealed class DatabaseHost : SiloHost
         }
     }
 
-    /// <summary>Another instance begins to ask this one.</summary>
+    /// <summary>Accepts a link from another instance that forwards requests to this instance.</summary>
     private void Accept(MessageSocket socket)
     {
         string id = socket.Conversation.ToString();
@@ -324,7 +345,7 @@ internal sealed class DatabaseHost : SiloHost
         }
     }
 
-    /// <summary>Without how far the log has come.</summary>
+    /// <summary>Returns a copy of the facts without the log positions.</summary>
     private static SiloFacts Essence(SiloFacts facts)
     {
         SiloFacts essence = facts.Clone();
@@ -350,12 +371,12 @@ internal sealed class DatabaseHost : SiloHost
             _gateways[group].LeadershipChanged();
         }
         if (facts.ClusterId.Length == 16 && new Guid(facts.ClusterId.Span) is var id && !_founded.TrySetResult(id) && _founded.Task.Result != id)
-            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, $"The instances have another cluster now, {id}."));
+            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, $"The instances now belong to a different cluster, {id}."));
     }
 
     private Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned) => _kept is { } kept
         ? kept.Groups.AnswerAsync(request, abandoned)
-        : Task.FromResult(ForwardedAnswers.Failed(ErrorCode.NoQuorum, "This instance doesn't keep the log; nothing was done."));
+        : Task.FromResult(ForwardedAnswers.Failed(ErrorCode.NoQuorum, "This instance is not the primary instance. The request was not executed."));
 
     private SiloGroupOptions GroupOptions() => new()
     {
@@ -374,7 +395,7 @@ internal sealed class DatabaseHost : SiloHost
 
         public Task Running { get; set; } = Task.CompletedTask;
 
-        /// <summary>Null: it has not told yet.</summary>
+        /// <summary>The instance's supported feature level, or null if it has not reported one yet.</summary>
         public SiloLevel? Level { get; set; }
     }
 }

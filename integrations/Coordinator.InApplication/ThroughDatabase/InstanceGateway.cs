@@ -4,10 +4,10 @@ using Coordinator.Grains.Backup;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// A group for an instance's clients, whoever keeps the log: they notice a change of the keeper as one of the leader. What only a silo with a
-/// peer can tell, this one does while it is the keeper.
+/// The gateway to a group for an instance's clients, to which a change of the primary instance looks like a leader
+/// change. Operations that need a local peer are available while this instance is the primary.
 /// </summary>
-/// <param name="here">The group's gateway, while its peer runs in this instance; null: it doesn't.</param>
+/// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
 internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here)
     : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
 {

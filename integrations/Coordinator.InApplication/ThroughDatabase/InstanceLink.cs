@@ -8,23 +8,29 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// A link as between silos, over a conversation through the database: requests, answers and what the keeper tells of its peers. There is no handshake:
-/// who may write the table belongs to the cluster. Messages are sealed all the same, which shows one that is missing.
+/// A silo link over a conversation through the database, which carries requests, responses and the primary's facts.
 /// </summary>
+/// <remarks>
+/// There is no handshake, because write access to the table implies cluster membership. Messages still carry an HMAC,
+/// which detects a missing message.
+/// </remarks>
 internal sealed class InstanceLink
 {
-    /// <summary>Rarer than between silos, as each costs the database two messages.</summary>
+    /// <summary>Longer than between silos, because each ping costs two database messages.</summary>
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>So short that another keeper answers before the locks of those who waited for this one are over.</summary>
+    /// <summary>
+    /// Short enough that a new primary responds before the sessions of clients that waited for the old primary expire.
+    /// </summary>
     private static readonly TimeSpan DeadAfter = TimeSpan.FromSeconds(4);
 
     private readonly MessageSocket _socket;
     private readonly LinkConnection _connection;
     private readonly Lock _telling = new();
 
+    /// <summary>Creates the link.</summary>
     /// <param name="other">The other instance's name.</param>
-    /// <param name="begins">This instance has begun the conversation, and looks whether the other one lives.</param>
+    /// <param name="begins">Whether this instance started the conversation and therefore sends the pings.</param>
     public InstanceLink(MessageSocket socket, string other, bool begins, LinkContext context)
     {
         _socket = socket;
@@ -36,7 +42,9 @@ internal sealed class InstanceLink
 
     public string Other { get; }
 
-    /// <summary>The other end has said that it goes, or goes on without this instance.</summary>
+    /// <summary>
+    /// Whether the other end closed the link, because it is stopping or no longer serves this instance.
+    /// </summary>
     public bool WasClosed => _socket.State == WebSocketState.CloseReceived;
 
     public static LinkContext Context(LinkHandlers handlers, ILogger log) => new(
@@ -52,7 +60,7 @@ internal sealed class InstanceLink
         },
         handlers, TimeProvider.System, log);
 
-    /// <summary>Ends with the link. Open requests end then: they may have been executed.</summary>
+    /// <summary>Runs the link until it closes. Pending requests then fail with an unknown outcome.</summary>
     public async Task RunAsync()
     {
         await _connection.RunAsync();
@@ -69,11 +77,11 @@ internal sealed class InstanceLink
     {
         await foreach (ForwardedAnswer answer in _connection.Forwards.AskAsync(request, abandoned))
             return answer;
-        return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"{Other} ended without an answer.");
+        return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Instance {Other} ended the request without a response.");
     }
 
-    /// <summary>Sends what waits first, if it goes quickly.</summary>
+    /// <summary>Closes the link. Queued messages get a short time to be sent.</summary>
     public void Close() => _connection.Close();
 
-    public void Abort() => _connection.Abort("Another instance is asked.");
+    public void Abort() => _connection.Abort("The primary instance has changed.");
 }

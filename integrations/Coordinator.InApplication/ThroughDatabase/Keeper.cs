@@ -3,22 +3,31 @@ using Npgsql;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// The instance that keeps the log for all, where instances can't reach each other; its row says that this is so. Invariant: who takes the row over
-/// has seen who had it. Two may still take themselves for the keeper for a while: the epoch in the peer's row lets one of them write.
+/// The database row of the primary instance, which stores the log when instances communicate through the database. The
+/// row's existence selects that mode.
 /// </summary>
-/// <param name="Address">Where its messages go (<see cref="MessageTable"/>); null: nobody is it now.</param>
-/// <param name="Lives">Its connection to the database is there.</param>
-/// <param name="Timeline">The server's when it became the keeper: another one after a fail-over.</param>
+/// <remarks>
+/// A takeover is conditional on the previous primary. Two instances can still briefly both consider themselves the
+/// primary, but the epoch in the peer's row lets only one of them write.
+/// </remarks>
+/// <param name="Address">
+/// The primary's address in the <see cref="MessageTable"/>, or null if there is no primary.
+/// </param>
+/// <param name="Lives">Whether the primary's database connection is open.</param>
+/// <param name="Timeline">
+/// The PostgreSQL timeline when the instance became the primary. It changes with a failover.
+/// </param>
 internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timeline)
 {
     public const string Channel = "coordinator_keeper";
 
-    /// <summary>Between two looks of who has been told nothing.</summary>
+    /// <summary>The polling interval for when no notification arrives.</summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
 
     private const string Tell = $"pg_notify('{Channel}', '')";
 
-    /// <returns>Null: instances reach each other directly, as far as anybody knows.</returns>
+    /// <summary>Reads the row.</summary>
+    /// <returns>The primary, or null if there is no row and instances connect directly.</returns>
     public static async Task<Keeper?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         await using NpgsqlCommand read = new(
@@ -34,8 +43,8 @@ internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timel
             : null;
     }
 
-    /// <summary>Ends when there is a row, and all is to go through the database.</summary>
-    /// <param name="look">Done after each look for it, while there is none; may use the connection.</param>
+    /// <summary>Waits until the row exists, which means that all communication must go through the database.</summary>
+    /// <param name="look">Called after each poll that finds no row. It can use the connection.</param>
     public static async Task AppearsAsync(NpgsqlConnection connection, Func<Task> look, CancellationToken cancellationToken)
     {
         await using NpgsqlCommand listen = new($"LISTEN {Channel}", connection);
@@ -47,17 +56,20 @@ internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timel
         }
     }
 
-    /// <summary>From now on all goes through the database.</summary>
+    /// <summary>Switches all instances to communication through the database.</summary>
     public static Task BeginAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         ChangeAsync(connection, "INSERT INTO instance_keeper DEFAULT VALUES ON CONFLICT DO NOTHING RETURNING 1", cancellationToken);
 
-    /// <summary>From now on instances reach each other directly again.</summary>
+    /// <summary>Switches all instances back to direct connections.</summary>
     public static Task EndAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         ChangeAsync(connection, "DELETE FROM instance_keeper RETURNING 1", cancellationToken);
 
-    /// <param name="seen">Whoever had it.</param>
-    /// <param name="backend">The connection that lives as long as the new one.</param>
-    /// <param name="timeline">The server's.</param>
+    /// <summary>Makes an instance the primary unless the primary has changed.</summary>
+    /// <param name="seen">The primary that the caller last read.</param>
+    /// <param name="backend">
+    /// The process id of a connection that stays open for as long as the new primary runs.
+    /// </param>
+    /// <param name="timeline">The current PostgreSQL timeline.</param>
     public static Task<bool> TakeAsync(
         NpgsqlConnection connection, Keeper seen, Guid address, string name, int backend, long timeline, CancellationToken cancellationToken) => ChangeAsync(
         connection,
@@ -67,11 +79,12 @@ internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timel
         """,
         cancellationToken, address, name, backend, (object?)seen.Address ?? DBNull.Value, timeline);
 
-    /// <summary>Another one may take it at once.</summary>
+    /// <summary>Gives up the primary role, so that another instance can take it immediately.</summary>
     public static Task LeaveAsync(NpgsqlConnection connection, Guid address, CancellationToken cancellationToken) =>
         ChangeAsync(connection, "UPDATE instance_keeper SET address = NULL WHERE address = $1 RETURNING 1", cancellationToken, address);
 
-    /// <returns>Whether it has changed anything, which all instances are told.</returns>
+    /// <summary>Executes a change and notifies all instances if it had an effect.</summary>
+    /// <returns>Whether a row changed.</returns>
     private static async Task<bool> ChangeAsync(NpgsqlConnection connection, string change, CancellationToken cancellationToken, params object[] values)
     {
         await using NpgsqlCommand command = new($"WITH changed AS ({change}) SELECT 1 FROM changed, {Tell}", connection);

@@ -6,7 +6,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
 
-/// <summary>The peers, while this instance keeps the log for all: those of the embedded host.</summary>
+/// <summary>
+/// The peers that run in this instance while it is the primary. They are hosted as in the embedded host.
+/// </summary>
 internal sealed class KeptPeers : IAsyncDisposable
 {
     private readonly SiloStatusPublisher _publisher;
@@ -29,17 +31,21 @@ internal sealed class KeptPeers : IAsyncDisposable
 
     public SiloGroups Groups { get; }
 
-    /// <summary>Completes with the reason when a peer can't go on here, such as when another process has taken it over.</summary>
+    /// <summary>
+    /// Completes with the reason when a peer cannot continue here, for example because another process has taken it
+    /// over.
+    /// </summary>
     public Task<string> Ended => _ended.Task;
 
-    /// <param name="tell">What there is to know of the peers, whenever it changes. Must not block.</param>
-    /// <exception cref="GroupStartException">They can't run here.</exception>
+    /// <summary>Starts the peers.</summary>
+    /// <param name="tell">Receives the peers' facts whenever they change. It must not block.</param>
+    /// <exception cref="GroupStartException">The peers cannot run here.</exception>
     public static async Task<KeptPeers> StartAsync(SiloGroupOptions options, Action<SiloFacts> tell, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         ILogger log = loggers.CreateLogger<KeptPeers>();
         WitnessTable witnesses = new(options.Database, isOfItsOwnServer: true, TimeProvider.System, log);
         string? folder = options.Witness.Folder;
-        // As where instances call each other: a peer that finds a database that has lost something begins anew by itself.
+        // As with direct connections, a peer recovers automatically if its database has lost data.
         SiloGroupOptions renewing = options with
         {
             Witness = options.Witness with
@@ -70,6 +76,6 @@ internal sealed class KeptPeers : IAsyncDisposable
     {
         _tell(facts);
         if (Groups.Groups.SelectMany(group => group.Peers).FirstOrDefault(peer => peer.Status.Service == ServiceState.Stopped || peer.IsToBeRenewed) is { } ended)
-            _ended.TrySetResult(ended.Status.Detail ?? "It has stopped.");
+            _ended.TrySetResult(ended.Status.Detail ?? "The peer has stopped.");
     }
 }

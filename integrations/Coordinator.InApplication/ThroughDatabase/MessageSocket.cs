@@ -3,7 +3,10 @@ using System.Threading.Channels;
 
 namespace Coordinator.InApplication;
 
-/// <summary>One end of a conversation through a <see cref="MessageTable"/>: a WebSocket to whoever uses it. An empty message says that no more will come.</summary>
+/// <summary>
+/// One end of a conversation through a <see cref="MessageTable"/>, exposed as a WebSocket. An empty message marks the
+/// end of the conversation.
+/// </summary>
 internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid other) : WebSocket
 {
     private readonly Channel<byte[]> _received = Channel.CreateUnbounded<byte[]>();
@@ -23,10 +26,10 @@ internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid 
 
     public override WebSocketState State => _state;
 
-    /// <summary>What has come for it; never blocks.</summary>
+    /// <summary>Queues an incoming message without blocking.</summary>
     public void Receive(byte[] message) => _received.Writer.TryWrite(message);
 
-    /// <summary>The other end is told, if that goes.</summary>
+    /// <summary>Aborts the conversation and notifies the other end if possible.</summary>
     public override void Abort()
     {
         if (_state == WebSocketState.Open)

@@ -7,19 +7,24 @@ using Npgsql;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Messages between instances that can't reach each other, through a table of their database. This is one stay there, with an address of its own.
-/// Invariant: the messages of a conversation arrive once and in their order, or the conversation ends. A connection to the database that breaks may have
-/// taken some along, so all conversations end with it, and so does the stay.
+/// Exchanges messages through a database table between instances that cannot reach each other. Each object is one
+/// period of connectivity and has its own address.
 /// </summary>
+/// <remarks>
+/// The messages of a conversation arrive exactly once and in order, or the conversation ends. A broken database
+/// connection may have lost messages, so it ends all conversations and this object.
+/// </remarks>
 internal sealed class MessageTable : IAsyncDisposable
 {
     private const int BatchMax = 256;
     private const string ChannelOf = "coordinator_";
 
-    /// <summary>Between two looks for what came without a notification, and at the keeper.</summary>
+    /// <summary>
+    /// The interval at which to poll for messages that came without a notification and for a change of the primary.
+    /// </summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The same where notifications are lost, while messages come.</summary>
+    /// <summary>The polling interval while messages arrive but their notifications do not.</summary>
     private static readonly TimeSpan DeafInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly NpgsqlDataSource _source;
@@ -45,20 +50,21 @@ internal sealed class MessageTable : IAsyncDisposable
 
     public Guid Address { get; } = Guid.NewGuid();
 
-    /// <summary>The server's; 0: it doesn't tell.</summary>
+    /// <summary>The PostgreSQL timeline, or 0 if the server does not report it.</summary>
     public long Timeline { get; private set; }
 
-    /// <summary>As it was last read; null: instances reach each other directly.</summary>
+    /// <summary>The primary as last read, or null if instances connect directly.</summary>
     public Keeper? Keeper => _keeper;
 
-    /// <summary>Completes when the <see cref="Keeper"/> changes next.</summary>
+    /// <summary>Completes at the next change of <see cref="Keeper"/>.</summary>
     public Task Changed => _changed.Task;
 
-    /// <summary>Fails when a connection breaks; ends when this is disposed of.</summary>
+    /// <summary>Faults when a connection breaks, and ends when this object is disposed.</summary>
     public Task Ended { get; private set; } = Task.CompletedTask;
 
-    /// <param name="accept">Given each conversation that another instance begins. Must not block.</param>
-    /// <exception cref="NpgsqlException">The database cannot be used now.</exception>
+    /// <summary>Connects to the database.</summary>
+    /// <param name="accept">Called for each conversation that another instance starts. It must not block.</param>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<MessageTable> OpenAsync(InstanceDatabase database, Action<MessageSocket> accept, CancellationToken cancellationToken)
     {
         NpgsqlDataSource source = database.OpenMessages();
@@ -78,7 +84,7 @@ internal sealed class MessageTable : IAsyncDisposable
         }
     }
 
-    /// <summary>Begins a conversation. If nobody is there, it is not answered.</summary>
+    /// <summary>Starts a conversation. If no instance has that address, there is no response.</summary>
     public MessageSocket Connect(Guid other)
     {
         MessageSocket socket = new(this, Guid.NewGuid(), other);
@@ -86,7 +92,10 @@ internal sealed class MessageTable : IAsyncDisposable
         return socket;
     }
 
-    /// <returns>Ends when it is in the table; cancelled: it may not come to that.</returns>
+    /// <summary>Queues a message.</summary>
+    /// <returns>
+    /// A task that completes when the message is in the table, or is canceled if it may not have been written.
+    /// </returns>
     public Task Post(MessageSocket from, int number, byte[] message)
     {
         Outgoing outgoing = new(from, number, message, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
@@ -97,7 +106,7 @@ internal sealed class MessageTable : IAsyncDisposable
 
     public void Forget(MessageSocket ended) => _open.TryRemove(ended.Conversation, out _);
 
-    /// <summary>Makes this instance the keeper, unless it is another one than was seen.</summary>
+    /// <summary>Makes this instance the primary, unless the primary is no longer <paramref name="seen"/>.</summary>
     public Task<bool> TakeAsync(Keeper seen, string name, CancellationToken cancellationToken) =>
         WriteAsync(() => Keeper.TakeAsync(_writer, seen, Address, name, _reader.ProcessID, Timeline, cancellationToken), cancellationToken);
 
@@ -135,7 +144,7 @@ internal sealed class MessageTable : IAsyncDisposable
             _isNotified |= told.Channel != Keeper.Channel;
             _isKeeperNotified |= told.Channel == Keeper.Channel;
         };
-        // What nobody has fetched for a minute was for an instance that is gone.
+        // A message that has not been fetched for a minute was addressed to an instance that has exited.
         await using NpgsqlCommand listen = new(
             $"""
             LISTEN "{ChannelOf}{Address:N}"; LISTEN {Keeper.Channel};
@@ -164,7 +173,8 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private async Task ReceiveAsync()
     {
-        // The limit spares it the index entries of deleted messages, which stay while a long transaction holds back vacuum.
+        // The time limit skips the index entries of deleted messages, which remain while a long transaction blocks
+        // vacuum.
         await using NpgsqlCommand take = new(
             """
             WITH taken AS (
@@ -189,7 +199,7 @@ internal sealed class MessageTable : IAsyncDisposable
                 Tell(await Keeper.ReadAsync(_reader, _ending.Token));
                 keeperReadAt = Stopwatch.GetTimestamp();
             }
-            // The longer nothing comes, the longer it may take to find out that something has.
+            // Poll less often the longer no message has arrived.
             TimeSpan pause = isDeaf ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, DeafInterval.Ticks, LookInterval.Ticks)) : LookInterval;
             if (!_isNotified && !_isKeeperNotified)
                 await _reader.WaitAsync(pause, _ending.Token);
@@ -211,8 +221,9 @@ internal sealed class MessageTable : IAsyncDisposable
         {
             if (number != 1)
             {
-                // The rest of one that has ended here. Who was paused may not have heard that, and would take this instance for gone. The answer's
-                // number comes after all others, and not twice.
+                // The message belongs to a conversation that has ended here. Reply with an end marker, because a sender
+                // that was paused may have missed the first one and would consider this instance dead. The reply's
+                // number is unique and sorts after all other messages.
                 if (message.Length > 0)
                     Post(new MessageSocket(this, conversation, sender), int.MaxValue - number, []);
                 return;

@@ -7,8 +7,8 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Clustering;
 
 /// <summary>
-/// Tells an Orleans client which silos take connections. While Coordinator is away its reads fail, and the client goes on with
-/// those that it knows.
+/// Provides an Orleans client with the list of gateway silos. While Coordinator is unavailable, reads fail and the
+/// client continues to use the gateways that it knows.
 /// </summary>
 internal sealed class CoordinatorGatewayListProvider(CoordinatorClient client, ApplicationKeys application, TimeSpan maxStaleness)
     : IGatewayListProvider

@@ -8,11 +8,13 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Clustering;
 
 /// <summary>
-/// The silos of an Orleans cluster: a row for each, and one for the table's version. Whoever changes a row changes the version
-/// in the same transaction, on the condition that both are as they were read. Etags are the revisions of the rows.
+/// The Orleans membership table, with one row for each silo and one for the table version. Each change updates a row
+/// and the version in one transaction, on the condition that both are unchanged since they were read. ETags are the
+/// revisions of the rows.
 /// </summary>
 /// <remarks>
-/// A write whose outcome is unknown is an exception, never false: Orleans then reads the table anew, and sees what became of it.
+/// A write with an unknown outcome throws instead of returning <see langword="false"/>. Orleans then reads the table
+/// again to learn the outcome.
 /// </remarks>
 internal sealed class CoordinatorMembershipTable(CoordinatorClient client, ApplicationKeys application) : IMembershipTable
 {
@@ -20,22 +22,25 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
     private readonly MemberKeys _keys = new(application.Members);
 
     /// <summary>
-    /// An empty table has no rows. A cluster that isn't reached yet is no error here, which would end the silo: Orleans repeats
-    /// the read that comes next.
+    /// Does nothing, because an empty table needs no rows. An error here would stop the silo if the cluster is not
+    /// reachable yet, whereas Orleans retries the read that follows.
     /// </summary>
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken) =>
         _configuration.Transaction().Then(Step.DeletePrefix(application.MembersOf(clusterId))).ExecuteAsync(cancellationToken);
 
-    /// <summary>All at one revision, and linearizable: a silo must not go by a table older than one that others act on.</summary>
+    /// <summary>
+    /// Reads the whole table linearizably at one revision, because a silo must not act on an older table than other
+    /// silos.
+    /// </summary>
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
     {
         ConfigSnapshot table = await _configuration.SnapshotAsync(_keys.Table, cancellationToken: cancellationToken).ConfigureAwait(false);
         TableVersion version = new(0, "0");
         Dictionary<string, DateTime> signs = [];
         List<Tuple<MembershipEntry, string>> rows = [];
-        // In the order of keys: the signs of life come before the rows, and the version last.
+        // Entries are in key order, so the heartbeats come before the rows and the version comes last.
         foreach (ConfigEntry entry in table.Entries)
         {
             if (entry.Key.StartsWith(_keys.Signs, StringComparison.Ordinal))
@@ -71,14 +76,16 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
             ? WriteAsync(entry, Check.ModifyRevision(_keys.Row(entry.SiloAddress)).Is(revision), tableVersion, cancellationToken)
             : Task.FromResult(false);
 
-    /// <summary>One small write, which neither waits for other writers nor gets in their way.</summary>
+    /// <summary>Writes the heartbeat to its own key, so that it never conflicts with other writers.</summary>
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) => _configuration.Transaction()
-        // A row that was cleaned up leaves nothing behind.
+        // Do not recreate the heartbeat of a row that was cleaned up.
         .If(Check.Exists(_keys.Row(entry.SiloAddress)))
         .Then(Step.Put(_keys.Sign(entry.SiloAddress), StoredJson.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
         .ExecuteAsync(cancellationToken);
 
-    /// <summary>Of the dead alone: a silo that has not become active yet, or that is stopping, may be slow.</summary>
+    /// <summary>
+    /// Removes old entries of dead silos only, because a joining or stopping silo might just be slow.
+    /// </summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken)
     {
         MembershipTableData table = await ReadAllAsync(cancellationToken).ConfigureAwait(false);
@@ -113,11 +120,17 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
 
     internal static MemberRow RowOf(ConfigEntry entry) => JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.MemberRow)!;
 
-    /// <summary>Its start, its last sign of life, or the last vote that it is dead.</summary>
+    /// <summary>
+    /// Returns the latest of the silo's start time, its last heartbeat and the last vote that it is dead.
+    /// </summary>
     private static DateTime LastChange(MembershipEntry entry) =>
         (entry.SuspectTimes ?? []).Select(vote => vote.Item2).Append(entry.StartTime).Append(entry.IAmAliveTime).Max();
 
-    /// <returns>False: the row or the version is not as it was read, and nothing was changed.</returns>
+    /// <summary>Writes a row and the table version atomically.</summary>
+    /// <returns>
+    /// <see langword="false"/> if the row or the version has changed since it was read, in which case nothing was
+    /// written.
+    /// </returns>
     private async Task<bool> WriteAsync(
         MembershipEntry entry, Check isAsItWas, TableVersion version, CancellationToken cancellationToken)
     {

@@ -4,7 +4,7 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Clustering;
 
 /// <summary>The keys of one membership table.</summary>
-/// <param name="Table">What all of them begin with.</param>
+/// <param name="Table">The common prefix of the keys.</param>
 internal sealed record MemberKeys(string Table)
 {
     public string Version => $"{Table}version";

@@ -4,7 +4,9 @@ using Orleans.Runtime;
 
 namespace Coordinator.Providers.Orleans.Clustering;
 
-/// <summary>What is stored of a silo. The last sign of life since the row was written has a key of its own.</summary>
+/// <summary>
+/// The stored membership entry of a silo. Heartbeats after the row was written are stored under a separate key.
+/// </summary>
 internal sealed record MemberRow
 {
     public required string Silo { get; init; }
@@ -60,5 +62,5 @@ internal sealed record MemberRow
     };
 }
 
-/// <summary>One silo's vote that another one is dead.</summary>
+/// <summary>One silo's vote that another silo is dead.</summary>
 internal sealed record Suspicion(string By, DateTime At);

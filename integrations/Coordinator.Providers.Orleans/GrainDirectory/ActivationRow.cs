@@ -2,7 +2,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Providers.Orleans.GrainDirectory;
 
-/// <summary>What is stored under a grain's key: where it is active.</summary>
+/// <summary>The stored location of a grain's activation.</summary>
 internal sealed record ActivationRow(string Silo, string Activation, long MembershipVersion)
 {
     public static ActivationRow Of(GrainAddress address) => new(

@@ -11,21 +11,22 @@ using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 namespace Coordinator.Providers.Orleans.GrainDirectory;
 
 /// <summary>
-/// Where each grain is active. A registration has two keys, written and deleted together: one by its grain, and one by its silo.
-/// The second finds what a dead silo has left, and says in one check whether a registration is still the one that is meant.
+/// A grain directory in Coordinator. Each registration has two keys that are written and deleted together, one indexed
+/// by grain and one by silo. The silo key finds the registrations of a dead silo, and lets a single check verify that a
+/// registration is unchanged.
 /// </summary>
 internal sealed partial class CoordinatorGrainDirectory(
     CoordinatorClient client, string directory, IClusterMembershipService membership, ILogger<CoordinatorGrainDirectory> log)
     : IGrainDirectory, ILifecycleParticipant<ISiloLifecycle>
 {
-    // With a check and two deletions for each.
+    // Each grain needs one check and two deletions.
     private const int GrainsPerTransaction = 40;
 
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
 
     /// <summary>
-    /// Linearizable, for a round to a quorum: Orleans asks only for what it has not in its cache, often because the cached silo
-    /// was the wrong one. A peer that lags would send the call there once more.
+    /// Looks up a grain with a linearizable read, which costs a round trip to a quorum. Orleans queries only on a cache
+    /// miss, often because the cached silo was wrong, and a lagging peer would return that silo again.
     /// </summary>
     public async Task<GrainAddress?> Lookup(GrainId grainId, CancellationToken cancellationToken) =>
         await client.QueueAsync(
@@ -34,8 +35,11 @@ internal sealed partial class CoordinatorGrainDirectory(
             ? Read(entry, grainId)
             : null;
 
-    /// <summary>Registers it if the grain has no registration, or still has <paramref name="previousAddress"/>.</summary>
-    /// <returns>The registration that the grain has now.</returns>
+    /// <summary>
+    /// Registers an activation if the grain has no registration or is still registered at
+    /// <paramref name="previousAddress"/>.
+    /// </summary>
+    /// <returns>The grain's current registration.</returns>
     public async Task<GrainAddress?> Register(
         GrainAddress address, GrainAddress? previousAddress, CancellationToken cancellationToken)
     {
@@ -51,7 +55,7 @@ internal sealed partial class CoordinatorGrainDirectory(
                 await client.QueueAsync(() => change.ExecuteAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
             if (result.Succeeded)
                 return address;
-            // Without results the answer was lost on its way.
+            // The results are missing if the response was lost.
             GrainAddress? present = result.Results is [var get]
                 ? get.Entry is { } entry ? Read(entry, address.GrainId) : null
                 : await Lookup(address.GrainId, cancellationToken).ConfigureAwait(false);
@@ -69,7 +73,8 @@ internal sealed partial class CoordinatorGrainDirectory(
         cancellationToken);
 
     /// <summary>
-    /// Goes on until it has succeeded: Orleans tells of a death once, and of no other one after an exception.
+    /// Removes the registrations of dead silos, retrying until it succeeds. Orleans reports each death only once and
+    /// stops reporting after an exception.
     /// </summary>
     public async Task UnregisterSilos(List<SiloAddress> siloAddresses, CancellationToken cancellationToken)
     {
@@ -81,7 +86,9 @@ internal sealed partial class CoordinatorGrainDirectory(
         }
     }
 
-    /// <summary>Deaths from before this silo's start are told to nobody, if no other silo was there.</summary>
+    /// <summary>
+    /// Cleans up after silos that died before this silo started, which no silo was notified of if none was running.
+    /// </summary>
     public void Participate(ISiloLifecycle lifecycle)
     {
         CancellationTokenSource stopping = new();
@@ -138,7 +145,7 @@ internal sealed partial class CoordinatorGrainDirectory(
     {
         if (await _configuration.CountAsync(siloKeys, cancellationToken: cancellationToken).ConfigureAwait(false) == 0)
             return;
-        // All silos that live hear of the death. One does the work, and the others see that it is done.
+        // Every live silo is notified of the death. The lock lets one silo do the cleanup, and the others find it done.
         LockHandle turn = await client.Locks.AcquireAsync(siloKeys.TrimEnd('/'), cancellationToken: cancellationToken).ConfigureAwait(false);
         await using var released = turn.ConfigureAwait(false);
         bool isDone;
@@ -149,7 +156,7 @@ internal sealed partial class CoordinatorGrainDirectory(
                 .SnapshotAsync(siloKeys, new() { KeysOnly = true }, cancellationToken).ConfigureAwait(false);
             foreach (ConfigEntry[] some in left.Entries.Chunk(GrainsPerTransaction))
             {
-                // A grain that is registered elsewhere meanwhile makes its whole chunk wait for the next round.
+                // If a grain was registered elsewhere in the meantime, its whole chunk is retried in the next round.
                 TransactionResult result = await _configuration.Transaction()
                     .If([.. some.Select(entry => Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision))])
                     .Then([.. some.SelectMany(entry => new[]
@@ -187,6 +194,6 @@ internal sealed partial class CoordinatorGrainDirectory(
     private string SiloKey(GrainAddress address) => SiloKeys(address.SiloAddress) + KeySegment.Of(address.GrainId.ToString());
 
     [LoggerMessage(4400, LogLevel.Warning,
-        "What the dead silo {Silo} has left in the grain directory {Directory} can't be removed yet, and is tried again")]
+        "The entries of dead silo {Silo} could not be removed from grain directory {Directory}. The cleanup will be retried")]
     private partial void LogNotCleaned(Exception exception, SiloAddress silo, string directory);
 }

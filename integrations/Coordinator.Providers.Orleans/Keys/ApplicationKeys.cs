@@ -3,8 +3,8 @@ using Orleans.Configuration;
 namespace Coordinator.Providers.Orleans.Keys;
 
 /// <summary>
-/// Where an application's data is. Its service has the reminders, which outlive its clusters, and each cluster has its members
-/// and its grain directories.
+/// The key layout of an application. Reminders belong to the service and outlive its clusters. Membership and grain
+/// directories belong to one cluster.
 /// </summary>
 internal sealed class ApplicationKeys(string keyPrefix, ClusterOptions application)
 {

@@ -6,12 +6,15 @@ using System.Text;
 namespace Coordinator.Providers.Orleans.Keys;
 
 /// <summary>
-/// One segment of a key for any text, such as a cluster's or a grain's id. Two texts never have the same segment. What is
-/// stored is found by it, so it never changes.
+/// Encodes any text, such as a cluster or grain ID, as one key segment. Different texts get different segments. Stored
+/// data is located through this encoding, so it must never change.
 /// </summary>
 internal static class KeySegment
 {
-    /// <summary>In bytes of UTF-8: with the longest prefix, a key of five such segments is within a key's limit.</summary>
+    /// <summary>
+    /// The maximum segment size in UTF-8 bytes. Five such segments and the longest prefix fit within the key size
+    /// limit.
+    /// </summary>
     public const int BytesMax = 160;
 
     private const int ReadableLength = 64;
@@ -35,7 +38,7 @@ internal static class KeySegment
 
     private static bool IsOfDots(string text) => text is "." or "..";
 
-    // After a percent sign no escaped text has a minus sign.
+    // Escaped text never contains "%-", so a shortened segment cannot collide with an escaped one.
     private static string Shortened(string text)
     {
         string hash = Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan())));

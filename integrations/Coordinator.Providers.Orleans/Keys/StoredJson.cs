@@ -6,7 +6,10 @@ using Coordinator.Providers.Orleans.Reminders;
 
 namespace Coordinator.Providers.Orleans.Keys;
 
-/// <summary>How values are stored: JSON, so that a person can read them. Silos of two versions read each other's.</summary>
+/// <summary>
+/// Serializes stored values as human-readable JSON. Silos of different versions must be able to read each other's
+/// values.
+/// </summary>
 [JsonSourceGenerationOptions(
     JsonSerializerDefaults.Web, UseStringEnumConverter = true, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
 [JsonSerializable(typeof(MemberRow))]
@@ -16,7 +19,7 @@ internal sealed partial class StoredJson : JsonSerializerContext
 {
     public const string ContentType = "application/json";
 
-    /// <summary>Orleans' times are in UTC, whether they say so or not.</summary>
+    /// <summary>Returns a time as UTC. Orleans uses UTC even when the kind is unspecified.</summary>
     public static System.DateTime Utc(System.DateTime time) => time.Kind == DateTimeKind.Local
         ? time.ToUniversalTime()
         : System.DateTime.SpecifyKind(time, DateTimeKind.Utc);

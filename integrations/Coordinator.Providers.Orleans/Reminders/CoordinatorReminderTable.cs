@@ -9,20 +9,20 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Reminders;
 
 /// <summary>
-/// The reminders of a service. Their keys are in the order of their grains' hash codes, by which Orleans divides them among the
-/// silos: a silo reads what is its own, and a part of the page on which that ends.
+/// The reminder table of a service. Keys are ordered by grain hash code, which Orleans uses to partition reminders
+/// among silos. A silo therefore reads only its own range and the rest of the last page.
 /// </summary>
 internal sealed class CoordinatorReminderTable(CoordinatorClient client, ApplicationKeys application) : IReminderTable
 {
-    // A range may have a few reminders or all of them. Each page is twice as large as the one before: so what is read past the
-    // range's end is never much more than what is in it.
+    // A range can contain a few reminders or all of them. Doubling the page size keeps the data read past the end of
+    // the range proportional to the range.
     private const int FirstPage = 50;
     private const int LargestPage = 1000;
 
     private static readonly UTF8Encoding StrictUtf8 = new(false, throwOnInvalidBytes: true);
 
-    // Orleans asks for dozens of ranges at once. All their pages together could be more than a Coordinator silo keeps for a
-    // connection before it takes the client for one that doesn't read.
+    // Orleans reads dozens of ranges at once. Together, their pages could exceed the server's buffer for a connection,
+    // and the server would treat the client as unresponsive.
     private static readonly SemaphoreSlim Readers = new(8);
 
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
@@ -35,7 +35,10 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
         return new ReminderTableData(rows.Entries.Select(Read));
     }
 
-    /// <summary>Those after <paramref name="begin"/>, up to <paramref name="end"/>; past the highest hash code it goes on with 0.</summary>
+    /// <summary>
+    /// Reads the reminders whose hash codes are greater than <paramref name="begin"/> and at most
+    /// <paramref name="end"/>. The range wraps around after the highest hash code.
+    /// </summary>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         List<ReminderEntry> reminders = [];
@@ -66,10 +69,11 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
             ? Read(entry)
             : null;
 
-    /// <returns>The reminder's new etag. Whatever was there is replaced: Orleans asks for no condition.</returns>
+    /// <summary>Writes a reminder unconditionally, as Orleans expects.</summary>
+    /// <returns>The new ETag of the reminder.</returns>
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
-        // A name that is no Unicode would come back as another one.
+        // Reject a name with invalid UTF-16, which would not survive the round trip.
         StrictUtf8.GetByteCount(entry.ReminderName);
         ConfigRevision put = await client.QueueAsync(
             () => _configuration.PutAsync(
@@ -81,7 +85,8 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
         return Etag.Of(put.Revision);
     }
 
-    /// <returns>False: there is none, or it has changed since it was read.</returns>
+    /// <summary>Removes a reminder.</summary>
+    /// <returns><see langword="false"/> if it does not exist or has changed since it was read.</returns>
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag, CancellationToken cancellationToken)
     {
         if (!Etag.TryParse(eTag, out long revision) || revision == 0)
@@ -116,7 +121,8 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
     private static ReminderEntry Read(ConfigEntry entry) =>
         JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.ReminderRow)!.ToEntry(entry.ModifyRevision);
 
-    /// <param name="after">The listing begins behind this key, and ends before <paramref name="end"/>.</param>
+    /// <summary>Adds the reminders in a key range to <paramref name="reminders"/>.</summary>
+    /// <param name="after">The exclusive start of the range, which ends before <paramref name="end"/>.</param>
     private async Task ReadAsync(string after, string end, List<ReminderEntry> reminders, CancellationToken cancellationToken)
     {
         int page = FirstPage;
@@ -137,8 +143,8 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
             }
             catch (RevisionCompactedException)
             {
-                // So much was written meanwhile that the listing's revision is gone. Reminders needn't be of one revision: it goes
-                // on from here with what is there now.
+                // The listing's revision was compacted in the meantime. Reminders need no consistent snapshot, so
+                // continue from here at the current revision.
                 continue;
             }
             if (read < page)
@@ -147,7 +153,10 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
         }
     }
 
-    /// <summary>Comes after all keys of the hash code, and before those of the next: '0' is the character after '/'.</summary>
+    /// <summary>
+    /// Returns a key that sorts after all keys of a hash code and before those of the next one, because '0' follows
+    /// '/'.
+    /// </summary>
     private string Behind(uint hash) => $"{_table}{hash:X8}0";
 
     private string KeysOf(GrainId grainId) => $"{_table}{grainId.GetUniformHashCode():X8}/{KeySegment.Of(grainId.ToString())}/";

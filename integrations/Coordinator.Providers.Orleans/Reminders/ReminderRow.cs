@@ -4,7 +4,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Providers.Orleans.Reminders;
 
-/// <summary>What is stored of a reminder.</summary>
+/// <summary>The stored form of a reminder.</summary>
 internal sealed record ReminderRow(string Grain, string Name, DateTime StartAt, TimeSpan Period)
 {
     public static ReminderRow Of(ReminderEntry entry) =>

@@ -4,9 +4,9 @@ using Coordinator.Client;
 namespace Coordinator.Providers.Orleans.Settings;
 
 /// <summary>
-/// Orleans may make thousands of calls at once, such as the first ones of a silo's grains. They queue here, since a client refuses what
-/// is more than its <see cref="CoordinatorClientOptions.OpenRequestsMax"/>, 1,024 by default. The providers share the client, and leave
-/// half of that to the application.
+/// Throttles provider calls, because Orleans can make thousands at once, for example when a silo's grains first
+/// activate. A client rejects calls beyond <see cref="CoordinatorClientOptions.OpenRequestsMax"/>, which is 1,024 by
+/// default. The providers together use at most half of that and leave the rest to the application.
 /// </summary>
 internal static class OpenCalls
 {
@@ -14,7 +14,8 @@ internal static class OpenCalls
 
     private static readonly ConditionalWeakTable<CoordinatorClient, SemaphoreSlim> FreeOf = [];
 
-    /// <param name="call">Must not wait for another one that queues here.</param>
+    /// <summary>Runs a call when a slot is free.</summary>
+    /// <param name="call">The call, which must not wait for another throttled call.</param>
     public static async Task<T> QueueAsync<T>(this CoordinatorClient client, Func<Task<T>> call, CancellationToken cancellationToken)
     {
         SemaphoreSlim free = FreeOf.GetValue(client, _ => new SemaphoreSlim(Max));

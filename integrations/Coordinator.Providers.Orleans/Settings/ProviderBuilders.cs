@@ -4,7 +4,8 @@ using Orleans.GrainDirectory;
 using Orleans.Hosting;
 using Orleans.Providers;
 
-// By these Orleans finds the providers that its own configuration names, such as Orleans:Clustering:ProviderType.
+// Orleans uses these attributes to find the providers that its configuration names, as in
+// Orleans:Clustering:ProviderType.
 [assembly: ApplicationPart("Coordinator.Providers.Orleans")]
 [assembly: RegisterProvider("Coordinator", "Clustering", "Silo", typeof(ClusteringBuilder))]
 [assembly: RegisterProvider("Coordinator", "Clustering", "Client", typeof(ClusteringBuilder))]
@@ -30,7 +31,10 @@ internal sealed class RemindersBuilder : IProviderBuilder<ISiloBuilder>
 
 internal sealed class GrainDirectoryBuilder : IProviderBuilder<ISiloBuilder>
 {
-    /// <param name="name">As it is written in the configuration, where "Default" is usual and no other letter case is told apart.</param>
+    /// <summary>Adds a grain directory from the Orleans configuration.</summary>
+    /// <param name="name">
+    /// The name in the configuration. It is compared with "Default" case-insensitively, like all configuration keys.
+    /// </param>
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
         const string Default = GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY;

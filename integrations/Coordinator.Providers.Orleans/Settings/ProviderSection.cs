@@ -4,12 +4,12 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Providers.Orleans.Settings;
 
 /// <summary>
-/// Reads a provider's section: options of its own, and beside them those of the client by their names. Anything else in it is
-/// refused, as it is most likely a misspelt option.
+/// Reads a provider's configuration section, which contains both provider and client options by property name. Unknown
+/// keys are rejected, because they are usually misspelled options.
 /// </summary>
 internal static class ProviderSection
 {
-    // The first is Orleans': it has led here.
+    // ProviderType belongs to Orleans, which used it to select this provider.
     private static readonly string[] OfTheProvider =
         ["ProviderType", nameof(CoordinatorProviderOptions.KeyPrefix), nameof(CoordinatorProviderOptions.ServiceKey)];
 

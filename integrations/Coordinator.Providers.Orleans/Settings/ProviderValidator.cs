@@ -6,14 +6,16 @@ using Orleans.Runtime;
 
 namespace Coordinator.Providers.Orleans.Settings;
 
-/// <summary>Lets a silo or an Orleans client not start with what can't work, and says why.</summary>
-/// <param name="registered">All services of the host.</param>
+/// <summary>
+/// Fails the startup of a silo or Orleans client whose provider configuration cannot work, and explains why.
+/// </summary>
+/// <param name="registered">All service registrations of the host.</param>
 internal sealed class ProviderValidator(IServiceCollection registered, IServiceProvider services, string provider)
     : IConfigurationValidator
 {
     private const int PrefixBytesMax = 128;
 
-    // Of the package that has the peers: this one doesn't refer to it.
+    // The assembly that hosts peers, which this package does not reference.
     private const string PeersAssembly = "Coordinator.Grains";
 
     public void ValidateConfiguration()
@@ -21,20 +23,18 @@ internal sealed class ProviderValidator(IServiceCollection registered, IServiceP
         if (registered.Any(service => service.ServiceType.Assembly.GetName().Name == PeersAssembly))
         {
             throw new OrleansConfigurationException(
-                $"{provider} needs a running Coordinator cluster, and UseCoordinator hosts the peers of one in this very silo: neither "
-                + "could start before the other. Leave one of them out: silos that host Coordinator's peers need another clustering, "
-                + "such as AdoNet, and silos with this provider use a Coordinator cluster that runs apart from them.");
+                $"{provider} requires a running Coordinator cluster, but UseCoordinator hosts that cluster's peers in this silo, so neither " + "can start first. Remove one of them. Silos that host Coordinator peers need another clustering provider, " + "such as AdoNet, and silos with this provider need a separate Coordinator cluster.");
         }
         CoordinatorProviderOptions options = services.GetRequiredService<IOptionsMonitor<CoordinatorProviderOptions>>().Get(provider);
         string prefix = options.KeyPrefix;
         string? problem = ResourceName.Problem(prefix)
-            ?? (System.Text.Encoding.UTF8.GetByteCount(prefix) > PrefixBytesMax ? $"It is longer than {PrefixBytesMax} bytes of UTF-8." : null);
+            ?? (System.Text.Encoding.UTF8.GetByteCount(prefix) > PrefixBytesMax ? $"The prefix must not exceed {PrefixBytesMax} bytes of UTF-8." : null);
         if (problem is not null)
-            throw new OrleansConfigurationException($"{provider}: {nameof(options.KeyPrefix)} is \"{prefix}\". {problem}");
+            throw new OrleansConfigurationException($"{provider}: {nameof(options.KeyPrefix)} \"{prefix}\" is invalid. {problem}");
         if (options.ServiceKey is { } key && SharedClient.HasOptions(options.Client))
         {
             throw new OrleansConfigurationException(
-                $"{provider}: {nameof(options.ServiceKey)} \"{key}\" names a client that has options of its own: leave out those beside it.");
+                $"{provider}: {nameof(options.ServiceKey)} \"{key}\" refers to a client that has its own options. Remove the client options from the provider.");
         }
         try
         {

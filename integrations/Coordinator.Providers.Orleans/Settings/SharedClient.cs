@@ -9,8 +9,8 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Settings;
 
 /// <summary>
-/// The one client of all providers, which the application's own services get too. Its options are those that any of the
-/// providers has set, and those of the application's <c>AddCoordinatorClient</c>, if there is one.
+/// Registers the client that all providers and the application's services share. Its options combine those of all
+/// providers with those of the application's <c>AddCoordinatorClient</c> call, if any.
 /// </summary>
 internal static class SharedClient
 {
@@ -22,11 +22,12 @@ internal static class SharedClient
         services.AddOptions<CoordinatorClientOptions>()
             .Configure<IOptionsMonitor<CoordinatorProviderOptions>>(
                 (client, providers) => Merge(providers.Get(provider).Client, client, provider))
-            // Once more at the end: the application's own AddCoordinatorClient may come after this.
+            // Check again at the end, because the application's AddCoordinatorClient can be called later.
             .PostConfigure<IOptionsMonitor<CoordinatorProviderOptions>>(
                 (client, providers) => RequireSame(providers.Get(provider).Client, client, provider))
             .PostConfigure<ILoggerFactory>((client, loggers) => client.LoggerFactory ??= loggers);
-        // The one of the silo's own peers needs the silo, which would need it: then nobody could say that the two don't go together.
+        // Replace the client of the silo's own peers. It depends on the silo, and that cycle would prevent the
+        // validator from reporting the conflict.
         if (services.Any(service => service.ServiceType == typeof(ClientOfSilo)))
             services.RemoveAll<ClientOfSilo>().RemoveAll<CoordinatorClient>();
         services.TryAddSingleton(built =>
@@ -46,12 +47,15 @@ internal static class SharedClient
         foreach (PropertyInfo option in Options.Where(option => IsSet(option, ofProvider)))
         {
             object? value = option.GetValue(ofProvider);
-            // Its own list: who adds to it must not add to the provider's.
+            // Copy the list, so that additions do not modify the provider's options.
             option.SetValue(client, value is IList<string> list ? list.ToList() : value);
         }
     }
 
-    /// <summary>Two that name different clusters must not end up with their data in either, as it happens.</summary>
+    /// <summary>
+    /// Rejects conflicting values, so that providers that specify different clusters do not store their data in an
+    /// arbitrary one.
+    /// </summary>
     private static void RequireSame(CoordinatorClientOptions ofProvider, CoordinatorClientOptions client, string provider)
     {
         PropertyInfo? other = Options.FirstOrDefault(option => IsSet(option, ofProvider) && IsSet(option, client)
@@ -59,8 +63,7 @@ internal static class SharedClient
         if (other is not null)
         {
             throw new OrleansConfigurationException(
-                $"{provider} sets {other.Name} of the client that Coordinator's providers share, and it is set to something else "
-                + $"too. Set it once; for another cluster give {provider} a client of its own, by {nameof(CoordinatorProviderOptions.ServiceKey)}.");
+                $"{provider} sets {other.Name} on the client that the Coordinator providers share, but a different value is set " + $"elsewhere. Set the option only once, or use {nameof(CoordinatorProviderOptions.ServiceKey)} to give {provider} its own client.");
         }
     }
 

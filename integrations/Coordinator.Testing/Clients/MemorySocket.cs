@@ -4,8 +4,8 @@ using Coordinator.Testing.Silos;
 namespace Coordinator.Testing.Clients;
 
 /// <summary>
-/// The client's end of a connection in memory. Invariant: messages keep their order, also those that were held up on the way.
-/// Thread-safe.
+/// The client side of an in-memory connection. Invariant: messages stay in order, including delayed ones. This class is
+/// thread-safe.
 /// </summary>
 internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
 {
@@ -18,7 +18,7 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
     private bool _isHeld;
     private bool _isWaiting;
 
-    /// <summary>Messages come whole here.</summary>
+    /// <summary>Silence is not measured, because in-memory messages always arrive complete.</summary>
     public TimeSpan Silence => TimeSpan.MaxValue;
 
     public void Open(ClientConnection connection) => _connection = connection;
@@ -81,7 +81,7 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
 
     public void Dispose() => Abort();
 
-    /// <summary>From the silo.</summary>
+    /// <summary>Delivers a message from the server.</summary>
     public void Deliver(byte[] message)
     {
         lock (_gate)
@@ -91,10 +91,10 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
         }
     }
 
-    /// <summary>The silo has gone, or the connection.</summary>
+    /// <summary>Ends the connection because the server or the network has failed.</summary>
     public void Break(string reason) => End(reason, isHeard: false);
 
-    /// <summary>Nothing arrives at either end until it is released.</summary>
+    /// <summary>Holds or releases the messages in both directions.</summary>
     public void Hold(bool isHeld)
     {
         while (true)
@@ -102,7 +102,7 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
             byte[]? next = null;
             lock (_gate)
             {
-                // What the client sends meanwhile queues behind what was held up.
+                // Keep holding until the queue is empty, so that new messages stay behind the held ones.
                 if (isHeld || !_outgoing.TryDequeue(out next))
                 {
                     _isHeld = isHeld;
@@ -119,7 +119,7 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
         lock (_gate)
         {
             _end ??= reason;
-            // The client's own end needs no network.
+            // A close by the client takes effect even while the network is held.
             _isHeld &= !isHeard;
             Wake();
         }

@@ -1,7 +1,7 @@
 namespace Coordinator.Testing.Clients;
 
-/// <summary>A platform's time, for what runs there beside the client.</summary>
-/// <param name="ahead">By how much its clock on the wall is wrong.</param>
+/// <summary>The time of a test platform as application code sees it.</summary>
+/// <param name="ahead">The offset of its wall clock from the true time.</param>
 internal sealed class PlatformTime(TestPlatform platform, TimeSpan ahead) : TimeProvider
 {
     public override TimeZoneInfo LocalTimeZone => platform.LocalTimeZone;

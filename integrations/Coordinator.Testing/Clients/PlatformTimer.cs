@@ -1,7 +1,9 @@
 namespace Coordinator.Testing.Clients;
 
-/// <summary>A timer of a platform. One that is due while the platform is paused fires when that is over, and once.</summary>
-/// <param name="isClients">It is the client's own, not one of the code beside it.</param>
+/// <summary>
+/// A timer of a test platform. A timer that becomes due while the platform is paused fires once when the pause ends.
+/// </summary>
+/// <param name="isClients">Whether the timer belongs to the client instead of application code.</param>
 internal sealed class PlatformTimer(TestPlatform platform, bool isClients, Action callback) : ITimer
 {
     private ITimer _inner = null!;

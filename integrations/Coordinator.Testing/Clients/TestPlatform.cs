@@ -5,8 +5,9 @@ using Coordinator.Testing.Silos;
 namespace Coordinator.Testing.Clients;
 
 /// <summary>
-/// The machine of one client: its clock, its timers, its network. While it is paused its clock stands still and its timers wait,
-/// and what it sends and is sent stays on the way; then it finds that time has gone on. Thread-safe.
+/// Simulates the clock, timers and network of one client's machine. While it is paused, its clock and timers stop and
+/// its messages are held in both directions. When it resumes, its clock jumps to the current time. This class is
+/// thread-safe.
 /// </summary>
 internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup group) : TimeProvider, IClientPlatform
 {
@@ -18,7 +19,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     private (DateTimeOffset Utc, TimeSpan Skipped)? _pausedAt;
     private bool _isCutOff;
 
-    // What it is sent: up to CatchUp also after a pause.
+    // Whether messages are held. After a pause, they stay held until CatchUp.
     private bool _isHeldBack;
     private int _running;
 
@@ -26,7 +27,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    /// <summary>Its test, which its threads count for.</summary>
+    /// <summary>The activity tracker of the test, which counts this platform's threads.</summary>
     public Activity Activity => activity;
 
     public TestGroup Group => group;
@@ -42,7 +43,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 
     private bool IsApart => _pausedAt is not null || _isCutOff;
 
-    /// <summary>For the client.</summary>
+    /// <summary>Returns the time that the client sees.</summary>
     public override DateTimeOffset GetUtcNow()
     {
         lock (_gate)
@@ -52,7 +53,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     /// <inheritdoc cref="GetUtcNow"/>
     public override long GetTimestamp() => GetUtcNow().Ticks;
 
-    /// <summary>For the code beside the client.</summary>
+    /// <summary>Returns the time that application code sees.</summary>
     public DateTimeOffset GetApplicationTime()
     {
         lock (_gate)
@@ -72,7 +73,8 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         return timer;
     }
 
-    /// <returns>Whether the timer is kept until the platform goes on.</returns>
+    /// <summary>Defers a due timer if the platform is paused.</summary>
+    /// <returns>Whether the timer was deferred until the platform resumes.</returns>
     public bool IsLate(PlatformTimer timer)
     {
         lock (_gate)
@@ -99,7 +101,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         HoldOrRelease();
     }
 
-    /// <summary>Ends the pause for the code beside the client: it goes on where it stood.</summary>
+    /// <summary>Ends the pause for application code, which continues where it stopped.</summary>
     public void GoOn()
     {
         PlatformTimer[] late;
@@ -113,7 +115,10 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
             timer.Fire();
     }
 
-    /// <summary>After <see cref="GoOn"/>: the client finds what is lost, and then hears from the network.</summary>
+    /// <summary>
+    /// Resumes the client after <see cref="GoOn"/>. The client first detects expired grants and then receives its held
+    /// messages.
+    /// </summary>
     public void CatchUp()
     {
         PlatformTimer[] late;
@@ -149,7 +154,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         lock (_gate)
         {
             if (IsApart)
-                throw new IOException($"{silo.Host} is not reached: the test has cut this client off.");
+                throw new IOException($"{silo.Host} is unreachable because the test has cut off this client.");
             _sockets.Add(socket);
         }
         try
@@ -180,7 +185,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     public void BeginCancelling(CancellationToken token)
     {
         Begin();
-        // The latest callback is called first.
+        // Callbacks run in reverse order of registration, so this one runs first.
         token.UnsafeRegister(static queued => ((QueuedWork)queued!).BorrowThread(), activity.Queued);
     }
 
@@ -197,7 +202,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
                 _finishing.Clear();
             }
         }
-        // Not here: the caller may be about to wait, and would not hear of it.
+        // Use another thread, because the caller might be about to wait and would miss the signal.
         if (waiting.Length > 0)
             ThreadPool.UnsafeQueueUserWorkItem(static loops => Array.ForEach(loops, loop => loop.Key.StopWaiting(loop.Value)), waiting, preferLocal: false);
         activity.End();
@@ -224,12 +229,12 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
             _finishing[loop] = number;
     }
 
-    /// <summary>Until the client has done all that it can do now.</summary>
+    /// <summary>Blocks until the client is idle.</summary>
     public void WaitForRest()
     {
         lock (_gate)
         {
-            // A callback of the test's own may block for as long as it likes.
+            // Use a timeout, because a test's own callback can block indefinitely.
             while (_running > 0 && Monitor.Wait(_gate, Activity.Patience))
                 continue;
         }

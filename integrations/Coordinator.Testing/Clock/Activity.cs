@@ -1,55 +1,66 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Counts what runs on behalf of one test: threads of its clients that have something to do, and threads that run the test's own
-/// code, or code that it set off. So time can wait for all of them. The second kind is known by the execution context, which .NET
-/// carries along with each await, task and callback. Thread-safe.
+/// Counts the work that is running for one test, so that simulated time advances only when that work is idle. It counts
+/// busy client threads, and threads that run the test's code or code that the test started. The latter are identified
+/// by the execution context, which .NET flows through awaits, tasks and callbacks. This class is thread-safe.
 /// </summary>
 internal sealed class Activity
 {
-    /// <summary>Who runs longer than that, and sets off nothing meanwhile, is not waited for any more.</summary>
+    /// <summary>Work that runs this long without starting other work is no longer waited for.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// Who is asleep in so many looks at which nobody else had anything to do is blocked, perhaps by a wait for time to pass. Fewer may
-    /// be a lock, or the start of a thread, on a busy machine.
+    /// A thread that is sleeping in this many checks while no other thread is busy is considered blocked, possibly
+    /// waiting for simulated time. On a busy machine, fewer checks could just mean a contended lock or a thread start.
     /// </summary>
     private const int SleepingLooksMax = 10;
 
     private static readonly AsyncLocal<Activity?> Current = new(FlowChanged);
 
-    /// <summary>This thread waits for time to pass, and counts no more until it has left.</summary>
+    /// <summary>
+    /// The activity for which this thread is waiting for time to advance. The thread is not counted until it leaves
+    /// that context.
+    /// </summary>
     [ThreadStatic]
     private static Activity? _excused;
 
     private readonly object _gate = new();
 
-    /// <summary>Those that run the test's own code.</summary>
+    /// <summary>The threads that are running the test's own code.</summary>
     private readonly HashSet<Thread> _threads = [];
 
     /// <summary>
-    /// Those of them that sleep, and in how many looks they did. One that wakes up and sleeps again in between is not told apart.
+    /// The sleeping threads, each with the number of checks in which it was sleeping. A thread that wakes and sleeps
+    /// again between two checks is not detected.
     /// </summary>
     private readonly Dictionary<Thread, int> _asleep = [];
     private int _running;
 
-    /// <summary>How many of all were given up, after <see cref="Patience"/>.</summary>
+    /// <summary>
+    /// The amount of running work that is no longer waited for because it exceeded <see cref="Patience"/>.
+    /// </summary>
     private int _givenUp;
     private int _users;
     private long _version;
 
-    /// <summary>Grows with all that begins.</summary>
+    /// <summary>A counter that increases whenever work starts.</summary>
     public long Version => Interlocked.Read(ref _version);
 
-    /// <summary>Of the test in whose execution context the caller runs; null: of none.</summary>
+    /// <summary>
+    /// The activity of the test in whose execution context the caller runs, or <see langword="null"/> if there is none.
+    /// </summary>
     public static Activity? OfCaller => Current.Value;
 
-    /// <summary>What it has set off, and does not run yet.</summary>
+    /// <summary>The work that the test has queued but that is not running yet.</summary>
     public QueuedWork Queued { get; } = new();
 
-    /// <summary>Of the test that runs here, which may have several clusters. <see cref="Leave"/> has to follow.</summary>
+    /// <summary>
+    /// Returns the activity of the current test, which its clusters share. The caller must call <see cref="Leave"/>
+    /// later.
+    /// </summary>
     public static Activity Join()
     {
         Activity joined = Current.Value is { } present && Volatile.Read(ref present._users) > 0 ? present : new Activity();
@@ -62,7 +73,8 @@ internal sealed class Activity
     public void Leave() => Interlocked.Decrement(ref _users);
 
     /// <summary>
-    /// What the caller does from now on counts too: a cluster may have been made elsewhere, as in a fixture of several tests.
+    /// Counts the caller's work from now on. The cluster might have been created in another context, such as a shared
+    /// fixture.
     /// </summary>
     public void Enter()
     {
@@ -71,8 +83,8 @@ internal sealed class Activity
         CountedContext.Install(this);
     }
 
-    /// <summary>Runs a callback of the test on a thread of its framework.</summary>
-    /// <param name="queued">Has counted it so far.</param>
+    /// <summary>Runs a test callback on a thread of the test framework.</summary>
+    /// <param name="queued">The item that counted the callback while it was queued.</param>
     public void Run(IDisposable queued, Action callback)
     {
         bool isCountedHere = Count(Thread.CurrentThread);
@@ -88,7 +100,7 @@ internal sealed class Activity
         }
     }
 
-    /// <summary>The calling thread is about to wait for the others.</summary>
+    /// <summary>Stops counting the calling thread, which is about to wait for the other threads.</summary>
     public void Excuse()
     {
         if (Current.Value != this || _excused == this)
@@ -97,7 +109,7 @@ internal sealed class Activity
         End(Thread.CurrentThread);
     }
 
-    /// <summary>Something happened that others may react to.</summary>
+    /// <summary>Records an event that other threads might react to.</summary>
     public void Note() => Interlocked.Increment(ref _version);
 
     public void Begin()
@@ -120,7 +132,7 @@ internal sealed class Activity
         }
     }
 
-    /// <summary>Until nobody has anything to do, but for those who are blocked.</summary>
+    /// <summary>Blocks until all counted threads are idle or blocked.</summary>
     public void WaitForRest()
     {
         lock (_gate)
@@ -155,12 +167,13 @@ internal sealed class Activity
 
     private void Begin(Thread thread)
     {
-        // One that was started for good, as by a logger or for the changes of a file: it never leaves.
+        // Skip dedicated threads, such as those of a logger or file watcher, because they never leave the context.
         if (thread.IsThreadPoolThread || SynchronizationContext.Current is not null)
             Count(thread);
     }
 
-    /// <returns>False: it is counted already.</returns>
+    /// <summary>Starts counting a thread.</summary>
+    /// <returns><see langword="false"/> if the thread is already counted.</returns>
     private bool Count(Thread thread)
     {
         lock (_gate)
@@ -185,7 +198,7 @@ internal sealed class Activity
 
     private static void FlowChanged(AsyncLocalValueChangedArgs<Activity?> change)
     {
-        // A task leaves the context when its delegate has ended, and goes on to what waits for it.
+        // A task leaves the execution context when its delegate ends, but then still runs its continuations.
         if (change is { ThreadContextChanged: true, CurrentValue: null } && Task.CurrentId is not null && Thread.CurrentThread.IsThreadPoolThread)
             change.PreviousValue?.Queued.CountRest();
         if (change.PreviousValue is { } left && left == _excused)

@@ -1,19 +1,19 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Stands in for the test framework's synchronization context, so that what is posted there counts for the test. xUnit runs each such callback
-/// on a new thread, of which neither the thread pool nor the execution context tells.
+/// Wraps the test framework's synchronization context, so that posted callbacks count as the test's work. xUnit runs
+/// each callback on a new thread, which neither the thread pool nor the execution context reveals.
 /// </summary>
 internal sealed class CountedContext(SynchronizationContext inner, Activity activity) : SynchronizationContext
 {
-    /// <summary>For the awaits that follow in the caller's method.</summary>
+    /// <summary>Installs the wrapper for the subsequent awaits in the calling method.</summary>
     public static void Install(Activity activity)
     {
         if (Current is { } present and not CountedContext)
             SetSynchronizationContext(new CountedContext(present, activity));
     }
 
-    /// <summary>The framework's own, which counts nothing; null: there is none.</summary>
+    /// <summary>The framework's own unwrapped context, or <see langword="null"/> if there is none.</summary>
     public static SynchronizationContext? OfFramework => Current is CountedContext counted ? counted.Inner : Current;
 
     private SynchronizationContext Inner => inner;
@@ -32,7 +32,10 @@ internal sealed class CountedContext(SynchronizationContext inner, Activity acti
 
     public override SynchronizationContext CreateCopy() => this;
 
-    /// <summary>The framework has put its own context on the thread, which the callback's next await would find.</summary>
+    /// <summary>
+    /// Runs a callback with the wrapper reinstalled. The framework has set its own context on the thread, which the
+    /// callback's next await would otherwise capture.
+    /// </summary>
     private void Call(SendOrPostCallback callback, object? state)
     {
         SynchronizationContext? before = Current;

@@ -3,8 +3,8 @@ using System.Diagnostics.Tracing;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Hears from .NET what is queued for the thread pool, in the thread that queues it, and what is taken from there, in the thread that is about to
-/// run it. Where event sources are switched off it hears nothing.
+/// Listens to the thread pool's enqueue and dequeue events, which are raised on the queuing thread and the executing
+/// thread respectively. It receives nothing if event sources are disabled.
 /// </summary>
 internal sealed class PoolEvents : EventListener
 {
@@ -21,10 +21,10 @@ internal sealed class PoolEvents : EventListener
     {
     }
 
-    /// <summary>The pool has begun to tell.</summary>
+    /// <summary>Whether any thread pool event has been received.</summary>
     public static bool AreHeard => _areHeard;
 
-    /// <summary>From now on, for the life of the process.</summary>
+    /// <summary>Starts listening for the lifetime of the process.</summary>
     public static void Listen() => _ = OfProcess.Value;
 
     protected override void OnEventSourceCreated(EventSource eventSource)

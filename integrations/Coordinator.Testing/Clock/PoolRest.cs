@@ -1,21 +1,28 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Tells that the thread pool runs nothing and has nothing queued: then nothing has to be sent through it to find out, which takes long on a busy
-/// machine. Some of its threads may be somebody else's for good, as the test runner's: those don't count.
+/// Detects that the thread pool has no running or queued work. This avoids sending a probe through the pool, which is
+/// slow on a busy machine. Threads that are permanently occupied by other code, such as the test runner, are not
+/// counted.
 /// </summary>
 internal sealed class PoolRest
 {
     private const int SpinsMax = 30;
     private const int SpinLength = 50;
 
-    /// <summary>Of 1 ms: a thread that has just ended its work may have lost the processor before it could say so.</summary>
+    /// <summary>
+    /// The maximum number of 1 ms sleeps. A thread that has just finished its work might be descheduled before it
+    /// reports that.
+    /// </summary>
     private const int SleepsMax = 10;
 
     private int _others = -1;
     private bool _isShared;
 
-    /// <summary>False: not now, or nobody knows, as other tests use the pool too.</summary>
+    /// <summary>
+    /// Returns whether the pool is idle. It returns <see langword="false"/> if the pool is busy, or if other tests
+    /// share it and its state is unknown.
+    /// </summary>
     public bool IsSeen()
     {
         for (int look = 0; look < (_isShared ? SpinsMax : SpinsMax + SleepsMax); look++)
@@ -35,7 +42,10 @@ internal sealed class PoolRest
         return false;
     }
 
-    /// <summary>All that the test has set off is done, as was found in another way: who is busy now is somebody else.</summary>
+    /// <summary>
+    /// Records the number of busy threads as the baseline. Call this method when the test's own work is known to be
+    /// complete.
+    /// </summary>
     public void Learn()
     {
         if (_others < 0 && ThreadPool.PendingWorkItemCount == 0)

@@ -4,22 +4,26 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Counts what one test has queued for other threads, while it doesn't run in the test's execution context. A thread of the pool that has taken
-/// an item may wait long for a processor before it gets so far, and nothing else shows that: time would pass without the item. Thread-safe.
+/// Counts the work that one test has queued for other threads but that is not yet running in the test's execution
+/// context. A pool thread that has dequeued an item can wait a long time for a CPU, and simulated time would otherwise
+/// advance without that item. This class is thread-safe.
 /// </summary>
 internal sealed class QueuedWork
 {
-    /// <summary>By so much a patience shrinks each time that it was in vain.</summary>
+    /// <summary>The factor by which a timeout shrinks each time it expires.</summary>
     private const int PatienceDivisor = 4;
 
-    /// <summary>Times the patience, for a pool that has no thread for what is queued.</summary>
+    /// <summary>The maximum number of timeouts to wait while the pool has no thread for the queued work.</summary>
     private const int StarvedWaitsMax = 30;
 
     private static readonly TimeSpan PatienceMin = TimeSpan.FromMilliseconds(1);
     private static readonly ConcurrentDictionary<long, Item> InPool = [];
     private static readonly ConditionalWeakTable<Thread, QueuedWork> OwnThreads = [];
 
-    /// <summary>Tells of the end of an item outside the test's execution context: the pool resets its thread's then.</summary>
+    /// <summary>
+    /// Detects the end of an item outside the test's execution context, because the pool then resets the thread's
+    /// context.
+    /// </summary>
     private static readonly AsyncLocal<Item?> Running = new(change =>
     {
         if (change is { PreviousValue: not null, CurrentValue: null } && Activity.OfCaller is null)
@@ -39,22 +43,24 @@ internal sealed class QueuedWork
 
     public QueuedWork() => PoolEvents.Listen();
 
-    /// <summary>All that the test has queued so far was heard of to its end, so nobody has to look at the pool itself.</summary>
+    /// <summary>
+    /// Whether all work that the test has queued was tracked to its end, so that the pool itself need not be inspected.
+    /// </summary>
     public bool IsComplete => PoolEvents.AreHeard && _queuedPatience == Activity.Patience && _takenPatience == Activity.Patience;
 
-    /// <summary>By the thread that queues it.</summary>
+    /// <summary>Records a queued item. It is called on the queuing thread.</summary>
     public static void Enqueued(long id)
     {
         QueuedWork? owner = Activity.OfCaller?.Queued ?? _taken?.Owner ?? _borrower;
         if (owner is null && !OwnThreads.TryGetValue(Thread.CurrentThread, out owner))
             return;
         Item item = owner.Add(id);
-        // What is queued twice at a time counts once.
+        // An item that is queued twice at the same time counts once.
         if (!InPool.TryAdd(id, item))
             item.Dispose();
     }
 
-    /// <summary>By the thread that is about to run it.</summary>
+    /// <summary>Records a dequeued item. It is called on the thread that is about to run the item.</summary>
     public static void Dequeued(long id)
     {
         Arrived();
@@ -62,30 +68,36 @@ internal sealed class QueuedWork
             Take(item);
     }
 
-    /// <summary>What the calling thread has taken is counted by its <see cref="Activity"/> from here on, or has ended.</summary>
+    /// <summary>
+    /// Stops counting the calling thread's item, because its <see cref="Activity"/> now counts the thread or the item
+    /// has ended.
+    /// </summary>
     public static void Arrived()
     {
         _taken?.Dispose();
         _taken = null;
     }
 
-    /// <summary>Ends <see cref="BorrowThread"/>.</summary>
+    /// <summary>Ends the effect of <see cref="BorrowThread"/>.</summary>
     public static void ReturnThread() => _borrower = null;
 
-    /// <summary>What the calling thread queues is this test's, though the thread is the whole process's.</summary>
+    /// <summary>
+    /// Attributes the work that the calling thread queues to this test, although the thread is shared by the whole
+    /// process.
+    /// </summary>
     public void BorrowThread() => _borrower = this;
 
-    /// <summary>Starts a thread that works for this test alone, without its execution context.</summary>
+    /// <summary>Starts a thread that works only for this test, without flowing the execution context.</summary>
     public void Start(Thread thread)
     {
         OwnThreads.Add(thread, this);
         thread.UnsafeStart();
     }
 
-    /// <summary>Counts something that is queued elsewhere than in the pool, until the result is disposed of.</summary>
+    /// <summary>Counts work that is queued outside the thread pool, until the result is disposed.</summary>
     public IDisposable Open() => Add(0);
 
-    /// <summary>Counts the calling thread of the pool until its item has ended.</summary>
+    /// <summary>Counts the calling pool thread until its current item has ended.</summary>
     public void CountRest()
     {
         Arrived();
@@ -93,8 +105,9 @@ internal sealed class QueuedWork
     }
 
     /// <summary>
-    /// Until nothing is open. Of two kinds of items nothing is ever heard: a task that its waiter runs itself is never taken, and one with an
-    /// execution context from outside the test never ends. A test that has many of a kind soon waits no more for that kind.
+    /// Blocks until no item is open. Two kinds of items are never reported. A task that its waiter runs inline is never
+    /// dequeued, and an item with an execution context from outside the test never ends. The timeout for each kind
+    /// shrinks whenever it expires.
     /// </summary>
     public void WaitForRest()
     {

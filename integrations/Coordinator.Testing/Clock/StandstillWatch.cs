@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace Coordinator.Testing.Clock;
 
-/// <summary>Tells when a test waits for a time that nobody lets pass: nothing has happened for long, and nothing will.</summary>
+/// <summary>
+/// Detects a test that is waiting for simulated time that is not being advanced, by observing a long period without any
+/// activity.
+/// </summary>
 internal sealed class StandstillWatch : IDisposable
 {
     private const int LooksPerTimeout = 4;
@@ -19,7 +22,7 @@ internal sealed class StandstillWatch : IDisposable
         (_activity, _driver, _found) = (activity, driver, found);
         if (timeout == Timeout.InfiniteTimeSpan)
             return;
-        // The test's flow of calls is not this timer's.
+        // The timer must not capture the test's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         _timer = new Timer(_ => Look(), null, timeout / LooksPerTimeout, timeout / LooksPerTimeout);
     }

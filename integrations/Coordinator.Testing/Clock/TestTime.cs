@@ -3,8 +3,8 @@ using Microsoft.Extensions.Time.Testing;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// The test's time, which knows when the next of its timers is due. The cluster and its clients have part of it alone: what is skipped passes
-/// for the application, and for clocks on the wall. Thread-safe.
+/// The simulated time of a test, which tracks when the next timer is due. Skipped time passes for the application and
+/// for wall clocks, but not for the cluster and its clients. This class is thread-safe.
 /// </summary>
 internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTimeProvider(start)
 {
@@ -13,11 +13,11 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
 
     private long _skippedTicks;
 
-    /// <summary>What the cluster and its clients have no part in, so far.</summary>
+    /// <summary>The total time that has been skipped, which the cluster and its clients did not observe.</summary>
     public TimeSpan Skipped => new(Interlocked.Read(ref _skippedTicks));
 
-    /// <summary>Null: nobody waits for anything.</summary>
-    /// <param name="isApplications">Only what has nothing to do with the cluster.</param>
+    /// <summary>Returns the due time of the next timer, or <see langword="null"/> if no timer is pending.</summary>
+    /// <param name="isApplications">Whether to ignore the timers of the cluster and its clients.</param>
     public DateTimeOffset? NextDue(bool isApplications = false)
     {
         lock (_gate)
@@ -28,7 +28,10 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
         }
     }
 
-    /// <summary>Passes for the application alone: the cluster's timers have as long to go as before. To be called while all is at rest.</summary>
+    /// <summary>
+    /// Advances time for the application only, so that the cluster's timers keep their remaining time. Call this method
+    /// only while everything is idle.
+    /// </summary>
     public void Skip(TimeSpan by)
     {
         (TestTimer Timer, DateTimeOffset DueAt)[] kept;
@@ -42,16 +45,16 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        // Its maker may be about to await it, before the test has asked anything else of a cluster that its class has made.
+        // The caller might await the timer before it has made any other call to a cluster that the test class created.
         CountedContext.Install(activity);
         return CreateTimer(callback, state, dueTime, period, isClusters: false, activity.Note);
     }
 
-    /// <summary>Of a client of the cluster.</summary>
+    /// <summary>Creates a timer for a client of the cluster.</summary>
     public ITimer CreateClientTimer(Action callback) =>
         CreateTimer(_ => callback(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan, isClusters: true, activity.Note);
 
-    /// <summary>Of the cluster's own clock, whose ticks nobody has to wait for.</summary>
+    /// <summary>Creates a timer for the cluster's own clock, whose ticks do not count as activity.</summary>
     public ITimer CreateQuietTimer(Action callback) =>
         CreateTimer(_ => callback(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan, isClusters: true, () => { });
 
@@ -95,14 +98,14 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
             return _inner.Change(dueTime, period);
         }
 
-        /// <summary>Stands still until <see cref="Resume"/>.</summary>
+        /// <summary>Suspends the timer until <see cref="Resume"/> and postpones its due time.</summary>
         public DateTimeOffset Delay(TimeSpan by)
         {
             _inner.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             return DueAt += by;
         }
 
-        /// <summary>Unless somebody has changed it since.</summary>
+        /// <summary>Restarts the timer unless it was changed after it was suspended.</summary>
         public void Resume(DateTimeOffset dueAt)
         {
             if (DueAt == dueAt)

@@ -1,20 +1,21 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Lets time pass in steps from one timer to the next. Invariant: a step begins when all that the one before has set off has
-/// come to rest. It has a thread of its own for that, as what it waits for may need all others.
+/// Advances simulated time from one timer to the next. Invariant: a step starts only when all work that the previous
+/// step triggered is idle. The driver uses a dedicated thread, because that work might need all other threads.
 /// </summary>
 internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
 {
-    /// <summary>Real time between two looks whether anybody waits for time to pass by itself.</summary>
+    /// <summary>The real time between checks for pending timers while time advances automatically.</summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// Rounds through the thread pool, or the test's own context, without news, after which nothing is taken to be queued there any more.
+    /// The number of rounds through the thread pool or the test's context without new activity, after which the queues
+    /// are considered empty.
     /// </summary>
     private const int QuietRounds = 4;
 
-    /// <summary>So little is not skipped.</summary>
+    /// <summary>Intervals up to this length are advanced normally instead of being skipped.</summary>
     private static readonly TimeSpan WholeMax = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan QueuePatience = TimeSpan.FromSeconds(1);
@@ -29,11 +30,13 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
 
     public void Dispose() => _isDisposed = true;
 
-    /// <summary>Goes from timer to timer whenever nobody has anything to do, until so much has passed.</summary>
+    /// <summary>
+    /// Advances from timer to timer whenever all work is idle, until <paramref name="upTo"/> has elapsed.
+    /// </summary>
     public void MoveByItself(TimeSpan upTo)
     {
         DateTimeOffset end = time.GetUtcNow() + upTo;
-        activity.Queued.Start(new Thread(() => MoveUntil(end)) { IsBackground = true, Name = "Coordinator test time, by itself" });
+        activity.Queued.Start(new Thread(() => MoveUntil(end)) { IsBackground = true, Name = "Coordinator test time, automatic" });
     }
 
     private void MoveUntil(DateTimeOffset end)
@@ -41,13 +44,14 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         SynchronizationContext? context = null;
         while (!_isDisposed && time.GetUtcNow() < end)
         {
-            // The test lets it pass.
+            // Sleep while the test is advancing time itself or no timer is due.
             if (IsAdvancing || !MoveOn(end, ref context))
                 Thread.Sleep(LookInterval);
         }
     }
 
-    /// <returns>False: nothing is due by then.</returns>
+    /// <summary>Advances to the next timer.</summary>
+    /// <returns><see langword="false"/> if no timer is due by <paramref name="end"/>.</returns>
     private bool MoveOn(DateTimeOffset end, ref SynchronizationContext? context)
     {
         lock (_oneAtATime)
@@ -64,10 +68,15 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
 
     public Task AdvanceAsync(TimeSpan by) => RunAsync(settle => Advance(by, settle));
 
-    /// <summary>As <see cref="AdvanceAsync"/>, but what lies between the application's own timers passes for it alone.</summary>
+    /// <summary>
+    /// Advances time like <see cref="AdvanceAsync"/>, except that the intervals between the application's timers pass
+    /// only for the application.
+    /// </summary>
     public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, settle));
 
-    /// <summary>Does one after the other, at one moment of the test's time, each with all that it sets off.</summary>
+    /// <summary>
+    /// Runs the steps in order at one instant of simulated time, waiting after each for the work that it triggers.
+    /// </summary>
     public Task DoAsync(params Action[] steps) => RunAsync(settle =>
     {
         settle();
@@ -79,12 +88,13 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         }
     });
 
-    /// <param name="work">Is given what it has to call for all that was set off to be done.</param>
+    /// <summary>Runs work on a dedicated thread.</summary>
+    /// <param name="work">Receives a callback that waits until all triggered work is idle.</param>
     private Task RunAsync(Action<Action> work)
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         SynchronizationContext? context = CountedContext.OfFramework;
-        // The caller may have queued something.
+        // The caller might have queued work.
         activity.Note();
         Interlocked.Increment(ref _waiting);
         activity.Excuse();
@@ -101,7 +111,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
             Interlocked.Decrement(ref _waiting);
             done.SetResult();
         }
-        // A timer's callback failed, which is the test's own code, or a replica: the test has to hear of it.
+        // A timer callback of the test or a replica failed, and the test must see the exception.
         catch (Exception e)
         {
             Interlocked.Decrement(ref _waiting);
@@ -119,7 +129,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
             time.Advance(step > TimeSpan.Zero ? step : TimeSpan.Zero);
             settle();
         }
-        // The test may have moved it meanwhile.
+        // The test might have advanced the time in the meantime.
         if (time.GetUtcNow() < end)
             time.SetUtcNow(end);
     }
@@ -131,7 +141,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         while (time.GetUtcNow() is var now && now < end)
         {
             DateTimeOffset next = time.NextDue(isApplications: true) is { } due && due < end ? due : end;
-            // What comes soon may wait for the cluster's own time.
+            // A timer that is due soon might depend on the cluster's time, so advance normally.
             if (next - now > WholeMax)
                 time.Skip(next - now);
             else
@@ -140,7 +150,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         }
     }
 
-    /// <summary>Waits until nothing runs, and nothing is queued to run.</summary>
+    /// <summary>Waits until no work is running or queued.</summary>
     private void Settle(ref SynchronizationContext? context)
     {
         for (int quiet = 0; activity.Version != _settled && quiet < QuietRounds;)
@@ -157,8 +167,8 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         }
     }
 
-    /// <summary>For a test that queues work of which nothing is heard.</summary>
-    /// <returns>Whether nothing is queued for certain; otherwise it takes some rounds without news.</returns>
+    /// <summary>Probes the queues for a test whose queued work cannot be tracked.</summary>
+    /// <returns>Whether the queues are certainly empty. Otherwise several rounds without activity are needed.</returns>
     private bool PassThroughQueues(ref SynchronizationContext? context)
     {
         bool isPoolAtRest = _poolRest.IsSeen();
@@ -172,8 +182,8 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     }
 
     /// <summary>
-    /// What was queued before this has begun when this ends. On a busy machine a thread may have taken it, and wait for a processor:
-    /// both threads here let others go first.
+    /// Waits until the work that was queued earlier has started. On a busy machine, a thread might have dequeued an
+    /// item and be waiting for a CPU, so both threads here yield.
     /// </summary>
     private static void PassThroughPool()
     {
@@ -189,7 +199,10 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         Thread.Yield();
     }
 
-    /// <returns>False: it runs nothing now, as the test blocks its thread.</returns>
+    /// <summary>Sends a probe through a synchronization context.</summary>
+    /// <returns>
+    /// <see langword="false"/> if the context did not run the probe because the test is blocking its thread.
+    /// </returns>
     private static bool PassThrough(SynchronizationContext context)
     {
         ManualResetEventSlim passed = new(false, spinCount: 0);

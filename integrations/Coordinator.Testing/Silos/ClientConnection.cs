@@ -6,8 +6,8 @@ using Coordinator.Testing.Clients;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// The silo's end of a client's connection: the same frames, checks and answers as a real silo's. Invariant: each request gets one
-/// answer, unless it is abandoned or its answer is lost, and then the connection is lost with it.
+/// The server side of a client connection, with the same frames, validation and responses as a real server. Invariant:
+/// each request gets one response, unless it is abandoned or its response is lost together with the connection.
 /// </summary>
 internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySocket socket)
 {
@@ -27,17 +27,19 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         foreach (ClientFrame frame in frames)
             Take(frame);
         if (error is not null)
-            Break($"A frame can't be understood: {error.Message}");
+            Break($"The client sent an invalid frame: {error.Message}");
     });
 
-    /// <summary>The client hears nothing more.</summary>
+    /// <summary>Breaks the connection, so that the client receives nothing more.</summary>
     public void Break(string reason)
     {
         socket.Break(reason);
         Close();
     }
 
-    /// <summary>Nobody waits for what is open; the commands stand.</summary>
+    /// <summary>
+    /// Closes the connection and abandons its open requests. Commands that were already submitted still take effect.
+    /// </summary>
     public void Close() => group.Do(() =>
     {
         _isClosed = true;
@@ -47,7 +49,9 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         _abandon.Clear();
     });
 
-    /// <summary>A session has ended; the client hears of it if it has kept that alive from here.</summary>
+    /// <summary>
+    /// Notifies the client that a session has ended, if the session was kept alive over this connection.
+    /// </summary>
     public void Tell(EndedSession ended)
     {
         if (!_sessions.Remove(ended.SessionId))
@@ -61,7 +65,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         Send(new ServerFrame { SessionEnded = new SessionEnded { SessionId = ended.SessionId, Reason = reason } });
     }
 
-    /// <summary>Hands over what was answered.</summary>
+    /// <summary>Delivers the queued responses to the client.</summary>
     public void Flush()
     {
         while (_outgoing.WriteMessage(_message) is > 0 and var length)
@@ -110,7 +114,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
 
     private void Execute(long id, int toGroup, Command command)
     {
-        // Whatever a client has put there: it can't choose who it is.
+        // Overwrite any identity that the client sent, because a client cannot choose its identity.
         command.Identity = new Identity();
         command.Caller = "";
         if ((CommandRules.CheckFromClient(command) ?? GroupRules.Route(command, toGroup, 1).Refusal) is { } refusal)
@@ -127,7 +131,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
     {
         _abandon.Remove(id);
         if (command.OperationCase is not (Command.OperationOneofCase.CreateSession or Command.OperationOneofCase.EndSession) && group.TakeLoss())
-            Break("The connection was lost, and an answer with it.");
+            Break("The connection was lost before the response arrived.");
         else
             Send(new ServerFrame { CorrelationId = id, Command = answer });
     }
@@ -140,7 +144,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
             Answer(Refuse(refusal.Code, refusal.Message));
             return;
         }
-        // What may be old is read where the client is connected.
+        // A serializable read is served by the silo that the client is connected to.
         if (query.Serializable)
             silo.Post(machine => machine.Submit(new QueryCall(query, Answer)));
         else

@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// A command of a client. Invariant: an acquire whose time is over is answered only when the log has ended its wait (rule 16).
+/// A client's command. Invariant: an acquire that has timed out gets its response only after the log has ended its wait
+/// (rule 16).
 /// </summary>
 internal sealed class CommandRequest
 {
@@ -69,7 +70,7 @@ internal sealed class CommandRequest
                 notAcquired.Position = answer.Position;
                 End(notAcquired);
                 break;
-            // The log has not decided yet. Of anything else the acquire's own answer tells.
+            // The log has not decided yet, so retry the cancel. The acquire's own response reports any other outcome.
             case { Error: ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded }:
                 _group.After(CancelRetryUs, EndWait);
                 break;

@@ -4,7 +4,10 @@ using Coordinator.Replica;
 
 namespace Coordinator.Testing.Silos;
 
-/// <summary>Describes the peers to clients, and hands leadership over. Who the peers are is for the test alone to say.</summary>
+/// <summary>
+/// Handles administrative requests, such as describing the peers and transferring leadership. Only the test determines
+/// the set of peers.
+/// </summary>
 internal static class GroupAdministrator
 {
     public static void Ask(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> answered)
@@ -33,7 +36,7 @@ internal static class GroupAdministrator
                 answered(new ClusterAnswer
                 {
                     Error = ErrorCode.PeerChangeRefused,
-                    Message = "A cluster in a test has the peers that it was made with.",
+                    Message = "The peers of a test cluster cannot be changed.",
                 });
                 break;
         }
@@ -47,7 +50,7 @@ internal static class GroupAdministrator
         InstanceReports reports = request.ReportInstance is { } report
             ? group.Instances.Take(report, term, nowMs)
             : group.Instances.Find(request.FindInstances, term, nowMs);
-        // What silos do about them, a test does itself.
+        // Real silos react to failed instances. In a test cluster, the test does that itself.
         reports.Failed.Clear();
         return new ClusterAnswer { Instances = reports };
     }
@@ -113,7 +116,7 @@ internal static class GroupAdministrator
             Silo = silo.Name,
             AppliedIndex = status?.AppliedIndex ?? 0,
             LastIndex = status?.LastIndex ?? 0,
-            Detail = status is null ? $"Silo {silo.Name} is not reached." : "",
+            Detail = status is null ? $"Server {silo.Name} is unreachable." : "",
         };
     }
 }

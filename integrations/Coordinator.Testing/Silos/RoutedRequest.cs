@@ -5,17 +5,17 @@ namespace Coordinator.Testing.Silos;
 
 internal interface IRoutedRequest
 {
-    /// <summary>Some silos don't reach each other any more.</summary>
+    /// <summary>Notifies the request that some silos can no longer reach each other.</summary>
     void LeaderLost();
 }
 
 /// <summary>
-/// A request to one silo, which hands it to the leader, and waits for one where there is none. Invariant: what may have been
-/// proposed is not proposed again here (rule 15).
+/// A request that a silo forwards to the leader, waiting for an election if there is no leader. Invariant: a request
+/// that might have been proposed is never proposed again (rule 15).
 /// </summary>
-/// <param name="submit">Gives it to the leader's replica.</param>
-/// <param name="refuse">Makes the answer that tells an error.</param>
-/// <param name="isSafeToRepeat">It changes nothing.</param>
+/// <param name="submit">Submits the request to the leader's replica.</param>
+/// <param name="refuse">Creates an error response.</param>
+/// <param name="isSafeToRepeat">Whether the request can be repeated without side effects.</param>
 internal sealed class RoutedRequest<TAnswer>(
     TestGroup group, TestSilo silo, Action<ReplicaMachine, Action<TAnswer>> submit, Func<TAnswer, ErrorCode> errorOf,
     Func<ErrorCode, string, TAnswer> refuse, bool isSafeToRepeat, Action<TAnswer> answered) : IRoutedRequest
@@ -44,10 +44,10 @@ internal sealed class RoutedRequest<TAnswer>(
         if (isSafeToRepeat)
             Ask();
         else
-            End(refuse(ErrorCode.OutcomeUnknown, "The silo that led has fallen silent."));
+            End(refuse(ErrorCode.OutcomeUnknown, "The leading server stopped responding."));
     }
 
-    /// <summary>Nobody waits for the answer.</summary>
+    /// <summary>Abandons the request because its response is no longer needed.</summary>
     public void Abandon()
     {
         _isOver = true;
@@ -63,7 +63,7 @@ internal sealed class RoutedRequest<TAnswer>(
             if (group.NowUs - _startedUs < LeaderTimeoutUs)
                 group.After(RetryUs, Ask);
             else
-                End(refuse(ErrorCode.NoQuorum, "The group has no leader now; nothing was proposed."));
+                End(refuse(ErrorCode.NoQuorum, "The group currently has no leader. The request was not proposed."));
             return;
         }
         int attempt = ++_attempt;
@@ -83,7 +83,7 @@ internal sealed class RoutedRequest<TAnswer>(
             End(answer);
             return;
         }
-        // Another may lead at the end of this moment.
+        // Another silo might become the leader later in this same instant.
         if (_refused == leader)
             group.After(RetryUs, Ask);
         else

@@ -3,7 +3,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Testing.Silos;
 
-/// <summary>A watch at a silo's own replica.</summary>
+/// <summary>A watch that a silo serves from its own replica.</summary>
 internal sealed class SiloWatch(TestGroup group, TestSilo silo, Watch watch, Action<WatchPage> send) : ServedWatch(watch, group.NowUs)
 {
     protected override long NowUs => group.NowUs;

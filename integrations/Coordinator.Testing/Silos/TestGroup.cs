@@ -10,14 +10,15 @@ using Coordinator.Testing.Clock;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// The silos, their network and their clock. Storage and network take no time: when a call returns, all that follows from it at
-/// this moment has happened, and its answers are on their way to the clients. Thread-safe: one thread at a time works for all silos.
+/// The simulated silos, network and clock of a test cluster. Storage and network take no time, so when a call returns,
+/// all of its immediate consequences have happened and the responses are on their way to the clients. This class is
+/// thread-safe, because one thread at a time runs all silos.
 /// </summary>
 internal sealed class TestGroup : IDisposable
 {
     private const long TickUs = 50_000;
 
-    /// <summary>As the hosts space out the elections after a leader's death.</summary>
+    /// <summary>The interval between the followers' campaigns after a leader fails, as in the real hosts.</summary>
     private const long CampaignTurnUs = 150_000;
 
     private const int TurnsMax = 1_000_000;
@@ -39,7 +40,7 @@ internal sealed class TestGroup : IDisposable
     public TestGroup(TestTime time, int silos)
     {
         _time = time;
-        // Nothing begins at zero, which stands for a time that nobody knows.
+        // Start above zero, because zero represents an unknown time.
         _originTicks = time.GetUtcNow().Ticks - TimeSpan.TicksPerHour;
         ClusterId = Guid.NewGuid();
         Silos = [.. RowsOf(ClusterId, silos, time.GetUtcNow()).Select((row, i) => new TestSilo(this, i + 1, row))];
@@ -53,22 +54,24 @@ internal sealed class TestGroup : IDisposable
 
     public IReadOnlyList<TestSilo> Silos { get; }
 
-    /// <summary>The wall clock of all silos.</summary>
+    /// <summary>The wall clock time of all silos.</summary>
     public long UnixMs => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
     public long NowUs => (_time.GetUtcNow().Ticks - _time.Skipped.Ticks - _originTicks) / TimeSpan.TicksPerMicrosecond;
 
-    /// <summary>The one in the highest term: one that is cut off may not know yet that it leads no more.</summary>
+    /// <summary>
+    /// The leader with the highest term. A partitioned leader might not know yet that it has been replaced.
+    /// </summary>
     public TestSilo? Leader => Read(() => LeaderAmong(Silos));
 
     public static string EndpointOf(int silo) => $"http://{TestSilo.NameOf(silo)}:7400";
 
-    /// <summary>Does something to the silos, and all that follows from it.</summary>
+    /// <summary>Runs an action on the silos and processes all of its consequences.</summary>
     public void Do(Action action)
     {
         lock (_gate)
         {
-            // An answer may end a connection, which says so here.
+            // The call is reentrant when a response closes a connection.
             if (_isWorking)
             {
                 action();
@@ -98,14 +101,15 @@ internal sealed class TestGroup : IDisposable
             return read();
     }
 
-    /// <exception cref="IOException">The silo is down.</exception>
+    /// <summary>Accepts a client connection.</summary>
+    /// <exception cref="IOException">The silo does not exist or is down.</exception>
     public ClientConnection Accept(Uri address, MemorySocket socket)
     {
         lock (_gate)
         {
             TestSilo? silo = Silos.FirstOrDefault(silo => silo.Name == address.Host);
             if (silo?.Machine is null)
-                throw new IOException(silo is null ? $"The test's cluster has no silo at {address}." : $"{silo.Name} is down.");
+                throw new IOException(silo is null ? $"The test cluster has no server at {address}." : $"{silo.Name} is down.");
             ClientConnection connection = new(this, silo, socket);
             silo.Accept(connection);
             return connection;
@@ -117,7 +121,7 @@ internal sealed class TestGroup : IDisposable
         TestSilo[] down = [.. Silos.Where(silo => silo.Machine is null)];
         foreach (TestSilo silo in down)
             silo.Start();
-        // All have just been started, and none has heard of a leader.
+        // A majority has just started and knows no leader, so start an election immediately.
         if (down.Length > Silos.Count / 2)
             Silos[0].Post(machine => machine.Campaign());
     }
@@ -129,7 +133,7 @@ internal sealed class TestGroup : IDisposable
         LoseRequests();
         if (!led)
             return;
-        // The links bring the news at once.
+        // The closed links notify the other silos immediately.
         int turn = 0;
         foreach (TestSilo silo in Silos.Where(silo => silo.Machine is not null && !silo.IsCutOff))
         {
@@ -155,7 +159,9 @@ internal sealed class TestGroup : IDisposable
             to.Post(machine => machine.Receive(envelope));
     }
 
-    /// <summary>Null: the silo reaches none.</summary>
+    /// <summary>
+    /// Returns the leader that <paramref name="silo"/> can reach, or <see langword="null"/> if there is none.
+    /// </summary>
     public TestSilo? LeaderFor(TestSilo silo) => LeaderAmong(Silos.Where(silo.Reaches));
 
     public void Begin(IRoutedRequest request) => _open.Add(request);
@@ -164,7 +170,7 @@ internal sealed class TestGroup : IDisposable
 
     public void After(long delayUs, Action action) => _alarms.Enqueue(action, (NowUs + delayUs, _alarmsSet++));
 
-    /// <summary>Still at this moment, when nothing else is left to do.</summary>
+    /// <summary>Queues an action to run at the current instant, after all other work.</summary>
     public void Afterwards(Action action) => _afterwards.Enqueue(action);
 
     public void LoseAnswers(int count)
@@ -188,7 +194,10 @@ internal sealed class TestGroup : IDisposable
     private static TestSilo? LeaderAmong(IEnumerable<TestSilo> silos) =>
         silos.Where(silo => silo.IsLeader).MaxBy(silo => silo.Machine!.Raft.Term.Value);
 
-    /// <summary>As a cluster is founded: index and revision begin at the time, so that tokens are as long as in production.</summary>
+    /// <summary>
+    /// Creates the initial storage as a real bootstrap does. The log index and revision start at the current time, so
+    /// that tokens are as large as in production.
+    /// </summary>
     private static IEnumerable<MemoryRow> RowsOf(Guid clusterId, int silos, DateTimeOffset now)
     {
         PeerRecord[] peers = [.. Enumerable.Range(1, silos).Select(id => new PeerRecord(new PeerId(id), Guid.NewGuid(), TestSilo.NameOf(id)))];
@@ -232,7 +241,7 @@ internal sealed class TestGroup : IDisposable
                 isBusy = true;
             }
             if (++turns > TurnsMax)
-                throw new InvalidOperationException("The replicas come to no end: this is a fault of the test kit.");
+                throw new InvalidOperationException("The replicas did not become idle. This is a bug in Coordinator.Testing.");
         }
         foreach (TestSilo silo in Silos)
             silo.Flush();
@@ -240,7 +249,7 @@ internal sealed class TestGroup : IDisposable
         _timer.Change(TimeSpan.FromMicroseconds(Math.Max(dueUs - NowUs, 1)), Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>What was to wait until the replicas have nothing to do. Null: nothing now.</summary>
+    /// <summary>Returns the next deferred action or due alarm, or <see langword="null"/> if there is none.</summary>
     private Action? TakeDue()
     {
         if (_afterwards.TryDequeue(out Action? next))

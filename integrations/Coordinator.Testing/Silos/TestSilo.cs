@@ -5,7 +5,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// A silo with one peer: the real replica, over storage in memory that outlives it. What a turn of it asks for is done at once.
+/// A silo with one peer, which is a real replica over in-memory storage that survives crashes. The effects of each
+/// replica turn are executed immediately.
 /// </summary>
 internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
 {
@@ -19,10 +20,10 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
 
     public PeerId Peer { get; } = new(number);
 
-    /// <summary>Null: it is down.</summary>
+    /// <summary>The replica, or <see langword="null"/> if the silo is down.</summary>
     public ReplicaMachine? Machine { get; private set; }
 
-    /// <summary>It reaches no other silo, nor they it; clients do.</summary>
+    /// <summary>Whether the silo is partitioned from all other silos. Clients can still reach it.</summary>
     public bool IsCutOff { get; set; }
 
     public bool IsLeader => Machine is { IsLeader: true };
@@ -39,7 +40,7 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
         Machine = new ReplicaMachine(options, row.Load(), group.NowUs);
     }
 
-    /// <summary>As when its process is killed: what it has stored stays.</summary>
+    /// <summary>Stops the silo as if its process were killed. Its storage is preserved.</summary>
     public void Stop()
     {
         Machine = null;
@@ -64,7 +65,8 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
             connection.Flush();
     }
 
-    /// <returns>False: nothing waits for it.</returns>
+    /// <summary>Runs one replica turn.</summary>
+    /// <returns><see langword="false"/> if the silo had nothing to do.</returns>
     public bool TakeTurn(bool isTick)
     {
         if (Machine is not { } machine || (_inbox.Count == 0 && !isTick))
@@ -118,6 +120,6 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
         if (effects.RecordWitness is { } witness)
             Post(machine => machine.WitnessRecorded(witness.Mark));
         if (effects.Reactivate is not null || effects.Halted)
-            throw new InvalidOperationException($"The replica of {Name} has ended its service: {Machine!.Detail}");
+            throw new InvalidOperationException($"The replica of {Name} stopped unexpectedly: {Machine!.Detail}");
     }
 }

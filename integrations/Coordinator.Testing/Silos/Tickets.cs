@@ -4,7 +4,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Testing.Silos;
 
-/// <summary>Requests to a replica, each with whoever waits for its answer.</summary>
+/// <summary>
+/// A command for a replica, with the callback for its response. The other types in this file do the same for other
+/// requests.
+/// </summary>
 internal sealed class CommandCall(Command command, Action<CommandAnswer> answered) : CommandTicket(command, command.ToByteArray())
 {
     public void Answer(CommandAnswer answer) => answered(answer);

@@ -3,8 +3,8 @@ using Coordinator.Benchmarks.Etcd;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Coordinator beside etcd, and beside what people do with PostgreSQL alone, on one machine in one run. The rivals take turns
-/// within each round, so that whatever else the machine does hurts both.
+/// Compares Coordinator with etcd and with plain PostgreSQL techniques on one machine in one run. The contenders
+/// alternate within each round, so that background load affects them equally.
 /// </summary>
 internal sealed class CompareCommand
 {
@@ -28,7 +28,11 @@ internal sealed class CompareCommand
         _progress = new ProgressBar((rivals + baselines) * options.Rounds);
     }
 
-    /// <returns>0; 1 if a row could not be measured, 2 if nothing could begin, 130 if it was stopped.</returns>
+    /// <summary>Runs the comparison.</summary>
+    /// <returns>
+    /// The exit code, which is 0 on success, 1 if a row could not be measured, 2 if the run could not start, or 130 if
+    /// it was canceled.
+    /// </returns>
     public static async Task<int> RunAsync(string[] words)
     {
         if (CompareOptions.Parse(words, out string problem) is not { } options)
@@ -59,7 +63,8 @@ internal sealed class CompareCommand
                 await using EtcdCluster etcd = await EtcdCluster.StartAsync(_stopped);
                 SiloContender coordinator = new(silos, host);
                 EtcdContender rival = new(etcd);
-                // .NET compiles what is used most a second time while a program serves its first requests; etcd comes compiled.
+                // The .NET JIT recompiles hot code while a process serves its first requests, whereas etcd is
+                // precompiled.
                 _progress.Begin("warming up the silos");
                 foreach (Row row in WarmUpRows)
                     await Measurement.WarmUpAsync(coordinator, row, _options.WarmUp / WarmUpRows.Length, _stopped);
@@ -72,7 +77,7 @@ internal sealed class CompareCommand
             foreach (Row row in _options.Rows.Where(row => row.Baseline))
                 await AddAsync(row, () => MeasureAloneAsync(row, postgres));
             areBaselinesDone = true;
-            // Nothing else is left for another host.
+            // Baseline rows do not depend on the host, so nothing remains to be measured.
             if (_options.Rows.All(row => row.Baseline))
                 break;
         }
@@ -85,7 +90,7 @@ internal sealed class CompareCommand
         List<(Figures, Figures)> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)
         {
-            // Who comes second finds the disk as the first one has left it.
+            // Alternate the order, because the second contender inherits the disk state of the first.
             IContender[] order = round % 2 == 0 ? [coordinator, etcd] : [etcd, coordinator];
             Dictionary<IContender, Figures> figures = [];
             foreach (IContender contender in order)
@@ -111,7 +116,7 @@ internal sealed class CompareCommand
         return figures;
     }
 
-    /// <summary>A row that fails is named, and the others are measured all the same.</summary>
+    /// <summary>Measures one row. A failure is reported and does not stop the other rows.</summary>
     private async Task AddAsync(Row row, Func<Task<RowResult>> measure)
     {
         try
@@ -126,11 +131,13 @@ internal sealed class CompareCommand
         {
             _hasFailed = true;
             _progress.Clear();
-            Console.Error.WriteLine($"{row.Name} with {row.Workers} workers could not be measured: {e}");
+            Console.Error.WriteLine($"Failed to measure {row.Name} with {row.Workers} workers: {e}");
         }
     }
 
-    /// <summary>After each row: a run that is stopped has left what it knew.</summary>
+    /// <summary>
+    /// Writes the output files. It is called after each row, so that a canceled run keeps its partial results.
+    /// </summary>
     private void Write()
     {
         if (_options.JsonFile is { } file)

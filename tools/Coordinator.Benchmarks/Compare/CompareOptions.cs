@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>What the command line says of a comparison.</summary>
+/// <summary>The command-line options of the <c>compare</c> command.</summary>
 internal sealed record CompareOptions
 {
     private const int SecondsMax = 600;
@@ -11,14 +11,14 @@ internal sealed record CompareOptions
     public static string Usage { get; } =
         $"""
         compare [OPTION VALUE]...
-          --rows LIST       names, with commas between them; default: all of
+          --rows LIST       comma-separated row names; default: all of
                             {string.Join(",\n                    ", Row.Names.Chunk(5).Select(names => string.Join(", ", names)))}
           --hosts LIST      orleans, cluster; default: both
-          --seconds N       for each measurement, 1 to {SecondsMax}; default 5
-          --warm-up N       seconds of load for silos that have just started, 1 to {SecondsMax}; default 60
-          --rounds N        of which the medians are reported, 1 to {RoundsMax}; default 3
-          --json FILE       writes the figures there
-          --plots FOLDER    draws latency over throughput there, as SVG, for the rows with several numbers of workers
+          --seconds N       duration of each measurement, 1 to {SecondsMax}; default 5
+          --warm-up N       seconds of warm-up load for newly started silos, 1 to {SecondsMax}; default 60
+          --rounds N        number of rounds (medians are reported), 1 to {RoundsMax}; default 3
+          --json FILE       write the results to this file
+          --plots FOLDER    write SVG plots of latency versus throughput for rows with several worker counts
         """;
 
     public IReadOnlyList<Row> Rows { get; private init; } = Row.All;
@@ -27,7 +27,7 @@ internal sealed record CompareOptions
 
     public TimeSpan Duration { get; private init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>What silos that have just started serve before the first measurement.</summary>
+    /// <summary>How long newly started silos are put under load before the first measurement.</summary>
     public TimeSpan WarmUp { get; private init; } = TimeSpan.FromSeconds(60);
 
     public int Rounds { get; private init; } = 3;
@@ -36,7 +36,8 @@ internal sealed record CompareOptions
 
     public string? PlotFolder { get; private init; }
 
-    /// <returns>Null, with what is wrong, if the words are not understood.</returns>
+    /// <summary>Parses the arguments.</summary>
+    /// <returns>The options, or <see langword="null"/> with the reason in <paramref name="problem"/>.</returns>
     public static CompareOptions? Parse(string[] words, out string problem)
     {
         CompareOptions options = new();
@@ -44,7 +45,7 @@ internal sealed record CompareOptions
         {
             if (i + 1 == words.Length)
             {
-                problem = $"{words[i]} has no value.";
+                problem = $"{words[i]} requires a value.";
                 return null;
             }
             if (options.With(words[i], words[i + 1], out problem) is not { } more)
@@ -75,7 +76,7 @@ internal sealed record CompareOptions
             case "--plots":
                 return this with { PlotFolder = value };
             default:
-                problem = problem.Length > 0 ? $"{option}: {problem}" : $"There is no option {option}.";
+                problem = problem.Length > 0 ? $"{option}: {problem}" : $"Unknown option {option}.";
                 return null;
         }
     }
@@ -84,7 +85,7 @@ internal sealed record CompareOptions
     {
         string[] chosen = value.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         string[] unknown = [.. chosen.Except(allowed)];
-        problem = chosen.Length == 0 ? "nothing is named." : $"there is no {string.Join(", ", unknown)}; allowed are {string.Join(", ", allowed)}.";
+        problem = chosen.Length == 0 ? "the list is empty." : $"unknown value {string.Join(", ", unknown)}. Valid values are {string.Join(", ", allowed)}.";
         return chosen.Length == 0 || unknown.Length > 0 ? null : chosen;
     }
 

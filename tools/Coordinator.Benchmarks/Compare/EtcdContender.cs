@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>The same rows on three members of etcd.</summary>
+/// <summary>Runs the benchmark rows against a three-member etcd cluster.</summary>
 internal sealed class EtcdContender(EtcdCluster cluster) : IContender
 {
     public string Name => "etcd";
@@ -62,7 +62,7 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                 return new Workload(loop => versions[loop].ChangeAsync(), clients);
             case "lease-renew" or "keepalive":
                 List<long> renewed = [];
-                // etcd refuses requests while more than 5,000 wait to be applied.
+                // Grant in batches, because etcd rejects requests while more than 5,000 are waiting to be applied.
                 foreach (int[] loops in Enumerable.Range(0, row.Loops).Chunk(1_000))
                     renewed.AddRange(await Task.WhenAll(loops.Select(loop => ClientOf(loop).GrantLeaseAsync(cancellationToken))));
                 EtcdKeepAlives[] streams = [.. clients.Select(client => new EtcdKeepAlives(client))];
@@ -70,7 +70,7 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
             case "watch-fanout":
                 return await PrepareWatchesAsync(row, clients, puts[0], cancellationToken);
             default:
-                throw new ArgumentException($"etcd has no row {row.Name}.", nameof(row));
+                throw new ArgumentException($"The etcd contender does not support row {row.Name}.", nameof(row));
         }
     }
 
@@ -88,7 +88,7 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                 await foreach (WatchResponse answer in stream.ResponseStream.ReadAllAsync(ended))
                 {
                     if (answer.Canceled)
-                        throw new InvalidOperationException("etcd has ended a watch.");
+                        throw new InvalidOperationException("etcd canceled a watch.");
                     if (answer.Created || answer.Events.Count > 0)
                         watchers.Arrive();
                 }

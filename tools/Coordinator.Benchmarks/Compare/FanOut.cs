@@ -1,7 +1,8 @@
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Watchers of one key, and a change that is over when the last of them has been told. One change at a time.
+/// Measures watch fan-out on one key. Changes are made one at a time, and each completes when the last watcher has
+/// received it.
 /// </summary>
 internal sealed class FanOut : IAsyncDisposable
 {
@@ -15,7 +16,10 @@ internal sealed class FanOut : IAsyncDisposable
 
     public FanOut(int watchers) => _watchers = _missing = watchers;
 
-    /// <param name="watch">Calls <see cref="Arrive"/> when the watch has begun, and at each change, until it is cancelled.</param>
+    /// <summary>Starts a watcher.</summary>
+    /// <param name="watch">
+    /// Calls <see cref="Arrive"/> when the watch has started and for each change, until it is canceled.
+    /// </param>
     public void Add(Func<CancellationToken, Task> watch) => _loops.Add(Task.Run(() => RunAsync(watch)));
 
     public void Arrive()
@@ -52,7 +56,7 @@ internal sealed class FanOut : IAsyncDisposable
         }
         catch (Exception) when (_ended.IsCancellationRequested)
         {
-            // As it should be.
+            // Cancellation is the normal way for a watcher to stop.
         }
         catch (Exception e)
         {

@@ -1,6 +1,6 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>What one rival did in one row: in one round, or the medians over all of them.</summary>
+/// <summary>The results of one contender for one row, either from one round or as the medians of all rounds.</summary>
 internal sealed record Figures
 {
     public required double OpsPerSecond { get; init; }
@@ -11,13 +11,13 @@ internal sealed record Figures
 
     public required double P999Ms { get; init; }
 
-    /// <summary>Operations that ended with an error; they count for nothing else.</summary>
+    /// <summary>The number of failed operations, which are excluded from the other results.</summary>
     public required double Failed { get; init; }
 
-    /// <summary>Seconds of processor time for 10,000 operations, by kind of process.</summary>
+    /// <summary>The CPU seconds per 10,000 operations, by process type.</summary>
     public required IReadOnlyDictionary<string, double> ProcessorSeconds { get; init; }
 
-    /// <summary>Of all server processes together.</summary>
+    /// <summary>The peak memory use of all server processes combined.</summary>
     public required double PeakMebibytes { get; init; }
 
     public static Figures MedianOf(IReadOnlyCollection<Figures> rounds) => new()

@@ -1,11 +1,11 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Servers that run, and that rows are measured on.</summary>
+/// <summary>A running system on which benchmark rows are measured.</summary>
 internal interface IContender
 {
     string Name { get; }
 
-    /// <summary>Its processes as of now, by what they are called in the report.</summary>
+    /// <summary>Returns the system's current processes, grouped by their name in the report.</summary>
     IReadOnlyList<ProcessGroup> FindProcesses();
 
     Task<Workload> PrepareAsync(Row row, CancellationToken cancellationToken);

@@ -3,15 +3,17 @@ using Coordinator.Benchmarks.Etcd;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>What the figures depend on besides the programs: what is installed, the disk, and who else is at work.</summary>
+/// <summary>
+/// Describes the environment that affects the results, such as the installed software, the disk and the background
+/// load.
+/// </summary>
 internal static class Machine
 {
-    /// <summary>Empty, or why the rows cannot be measured here.</summary>
+    /// <summary>Returns the reason why the rows cannot be measured on this machine, or an empty string.</summary>
     public static string Problem(IReadOnlyList<Row> rows) =>
-        !OperatingSystem.IsLinux() ? "compare reads processor times from /proc, which only Linux has."
+        !OperatingSystem.IsLinux() ? "compare requires Linux, because it reads CPU times from /proc."
         : rows.Any(row => !row.Baseline) && !HasEtcd
-            ? $"There is no {EtcdCluster.Program} on the PATH to compare with. On Debian and Ubuntu: apt-get install etcd-server. "
-              + "Or choose rows that need none: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
+            ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. Or select only rows that do not need it: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
         : "";
 
     public static string Description
@@ -19,7 +21,7 @@ internal static class Machine
         get
         {
             string folder = Path.GetTempPath();
-            // The kernel's "df": the mount with the longest path above the folder.
+            // Like df, select the mount with the longest path that contains the folder.
             string[] mount = File.ReadLines("/proc/mounts").Select(line => line.Split(' '))
                 .Where(fields => folder.StartsWith(fields[1].TrimEnd('/') + "/", StringComparison.Ordinal))
                 .MaxBy(fields => fields[1].Length) ?? ["", "", "an unknown file system"];
@@ -29,9 +31,9 @@ internal static class Machine
                 : "";
             string text = $"{Environment.ProcessorCount} processors{processor}, data in {folder} ({mount[2]}), load {load:F1}";
             if (mount[2] is "tmpfs")
-                text += "\nThat is memory: fsync costs nothing there. Set TMPDIR to a folder on a disk.";
+                text += "\nThe data folder is in memory, where fsync costs nothing. Set TMPDIR to a folder on a disk.";
             if (load > 0.5)
-                text += "\nThis machine is busy with other work: the figures say little.";
+                text += "\nThis machine is busy with other work, so the results are unreliable.";
             return text;
         }
     }

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Runs a workload's loops for a while: each begins its next operation when the one before has ended.
+/// Runs a workload's loops for a fixed time. Each loop starts its next operation when the previous one has completed.
 /// </summary>
 internal static class Measurement
 {
@@ -11,19 +11,20 @@ internal static class Measurement
     private static readonly TimeSpan WarmUpMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MemoryInterval = TimeSpan.FromMilliseconds(500);
 
-    // So that a server that refuses at once isn't asked millions of times.
+    // The delay prevents a busy loop against a server that fails requests immediately.
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(10);
 
     public static TimeSpan WarmUpOf(TimeSpan duration) => duration < WarmUpMax ? duration : WarmUpMax;
 
-    /// <summary>Puts load on servers that have just started, and measures nothing.</summary>
+    /// <summary>Puts load on newly started servers without measuring it.</summary>
     public static async Task WarmUpAsync(IContender contender, Row row, TimeSpan duration, CancellationToken cancellationToken)
     {
         await using Workload workload = await contender.PrepareAsync(row, cancellationToken);
         await RunLoopsAsync(workload, row.Loops, duration, cancellationToken);
     }
 
-    /// <exception cref="InvalidOperationException">Not one operation succeeded.</exception>
+    /// <summary>Prepares, warms up and measures one row.</summary>
+    /// <exception cref="InvalidOperationException">No operation succeeded.</exception>
     public static async Task<Figures> RunAsync(IContender contender, Row row, TimeSpan duration, CancellationToken cancellationToken)
     {
         await using Workload workload = await contender.PrepareAsync(row, cancellationToken);
@@ -31,8 +32,10 @@ internal static class Measurement
         return await RunAsync(contender, workload, row, duration, cancellationToken);
     }
 
-    /// <summary>Of a workload that runs already, so that several take turns in short slices.</summary>
-    /// <inheritdoc cref="RunAsync(IContender, Row, TimeSpan, CancellationToken)"/>
+    /// <summary>
+    /// Measures a workload that is already prepared, so that several workloads can alternate in short time slices.
+    /// </summary>
+    /// <inheritdoc cref="RunAsync(IContender,Row,TimeSpan,CancellationToken)"/>
     public static async Task<Figures> RunAsync(
         IContender contender, Workload workload, Row row, TimeSpan duration, CancellationToken cancellationToken)
     {
@@ -51,7 +54,7 @@ internal static class Measurement
         if (ticks.Length == 0)
         {
             throw new InvalidOperationException(
-                $"Not one operation succeeded in {duration}.", loops.Select(loop => loop.FirstFailure).FirstOrDefault(e => e is not null));
+                $"No operation succeeded within {duration}.", loops.Select(loop => loop.FirstFailure).FirstOrDefault(e => e is not null));
         }
         return new Figures
         {
@@ -66,7 +69,7 @@ internal static class Measurement
         };
     }
 
-    /// <summary>The benchmark's own comes last.</summary>
+    /// <summary>Returns the contender's processes, followed by the benchmark process.</summary>
     private static ProcessGroup[] Processes(IContender contender) =>
         [.. contender.FindProcesses(), new ProcessGroup("client", [[Environment.ProcessId]])];
 

@@ -4,8 +4,8 @@ using System.Text;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Latency over throughput, both logarithmic: one SVG for each row that has several numbers of workers, with a line for each
-/// rival. The p50 is drawn through, the p99 dashed; numbers at the points are workers.
+/// Draws latency versus throughput on logarithmic axes. Each row with several worker counts gets one SVG with a line
+/// per contender. The p50 line is solid, the p99 line is dashed, and each point is labeled with its worker count.
 /// </summary>
 internal static class Plots
 {
@@ -83,7 +83,10 @@ internal static class Plots
         }
     }
 
-    /// <summary>etcd was measured beside each host: its line is of the first one.</summary>
+    /// <summary>
+    /// Returns one line per contender. etcd is measured once per host, and its line uses the results from the first
+    /// host.
+    /// </summary>
     private static IEnumerable<Line> LinesOf(IReadOnlyList<RowResult> results)
     {
         foreach (IGrouping<string?, RowResult> host in results.GroupBy(result => result.Host))
@@ -97,7 +100,7 @@ internal static class Plots
 
     private sealed record Line(string Name, (int Workers, Figures Figures)[] Points);
 
-    /// <summary>A logarithmic one, from a little below the lowest value to a little above the highest.</summary>
+    /// <summary>A logarithmic axis that extends slightly beyond the lowest and highest values.</summary>
     private sealed class Axis
     {
         private static readonly double[] Steps = [1, 2, 5];

@@ -4,8 +4,8 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// What PostgreSQL does alone, on the servers that the silos store in while these have nothing to do: the locks that people
-/// build on it, on one server; and the floor under every replicated write, on all of them.
+/// Measures plain PostgreSQL on the servers of the idle silos. The lock rows measure common PostgreSQL lock techniques
+/// on one server. The append row writes to all servers and measures the lower bound for a replicated write.
 /// </summary>
 internal sealed class PostgresContender(PostgresServer[] servers) : IContender
 {
@@ -97,14 +97,14 @@ internal sealed class PostgresContender(PostgresServer[] servers) : IContender
                     connections, "INSERT INTO log (data) SELECT $1 FROM fence WHERE epoch = 1 FOR SHARE", _ => data, cancellationToken);
                 return loop => Task.WhenAll(appends[(loop * servers)..((loop + 1) * servers)].Select(ChangeOneAsync));
             default:
-                throw new ArgumentException($"PostgreSQL has no row {row.Name}.", nameof(row));
+                throw new ArgumentException($"The PostgreSQL contender does not support row {row.Name}.", nameof(row));
         }
     }
 
     private static async Task ChangeOneAsync(NpgsqlCommand command)
     {
         if (await command.ExecuteNonQueryAsync() != 1)
-            throw new InvalidOperationException($"Nothing was changed by {command.CommandText}");
+            throw new InvalidOperationException($"The statement did not change exactly one row: {command.CommandText}");
     }
 
     private static async Task<NpgsqlCommand[]> PrepareAsync(

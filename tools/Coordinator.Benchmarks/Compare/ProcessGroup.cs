@@ -1,11 +1,14 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Processes of one kind, such as "silos".</summary>
-/// <param name="Trees">Each a server and its children.</param>
+/// <summary>A set of processes of one type, such as "silos".</summary>
+/// <param name="Trees">The process IDs of each server and its child processes.</param>
 internal sealed record ProcessGroup(string Name, int[][] Trees)
 {
     public TimeSpan ProcessorTime => ProcessTimes.Of(Trees.SelectMany(pids => pids));
 
-    /// <summary>What a server's processes have in common, such as PostgreSQL's buffers, is counted once.</summary>
+    /// <summary>
+    /// The memory use in bytes. Memory that a server's processes share, such as the PostgreSQL buffers, is counted
+    /// once.
+    /// </summary>
     public long Bytes => Trees.Sum(ProcessTimes.TreeBytes);
 }

@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>One line on a terminal that says what is done and how long the rest takes; nothing where there is no terminal.</summary>
+/// <summary>
+/// Shows the current step and the estimated remaining time on one terminal line. It shows nothing if the output is
+/// redirected.
+/// </summary>
 internal sealed class ProgressBar(int steps)
 {
     private const int Cells = 20;
@@ -22,7 +25,7 @@ internal sealed class ProgressBar(int steps)
 
     public void End() => _done++;
 
-    /// <summary>Makes room for other output.</summary>
+    /// <summary>Clears the line before other output is written.</summary>
     public void Clear()
     {
         if (_isShown)

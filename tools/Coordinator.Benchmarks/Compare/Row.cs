@@ -1,7 +1,9 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>One thing that is measured, at one load.</summary>
-/// <param name="Workers">Tasks that do it one after the other, each by itself; or sessions, or watchers.</param>
+/// <summary>One benchmark operation at one load level.</summary>
+/// <param name="Workers">
+/// The number of concurrent tasks, sessions or watchers. Each task runs its operations sequentially.
+/// </param>
 internal sealed record Row(string Name, int Workers)
 {
     private const int WorkersOfConnection = 100;
@@ -25,16 +27,20 @@ internal sealed record Row(string Name, int Workers)
 
     public static IEnumerable<string> Names => All.Select(row => row.Name).Distinct();
 
-    /// <summary>Tasks that do it: one for each worker, but one for all watchers.</summary>
+    /// <summary>
+    /// The number of tasks that run the operation. It is one per worker, except that all watchers share one.
+    /// </summary>
     public int Loops { get; init; } = Workers;
 
-    /// <summary>Of either rival's clients, all to the leader: a hundred workers share one.</summary>
+    /// <summary>
+    /// The number of client connections, all of which go to the leader. By default, 100 workers share one connection.
+    /// </summary>
     public int Connections { get; init; } = (Workers + WorkersOfConnection - 1) / WorkersOfConnection;
 
-    /// <summary>Measured on PostgreSQL alone, without a rival.</summary>
+    /// <summary>Whether the row is measured only on plain PostgreSQL.</summary>
     public bool Baseline { get; init; }
 
-    /// <summary>Of what a put stores.</summary>
+    /// <summary>The size of the value that a put stores.</summary>
     public int ValueBytes => Name switch
     {
         "put-1k" => 1024,

@@ -1,7 +1,9 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A row's medians. What has no rival is PostgreSQL's alone, and of no host.</summary>
-/// <param name="Ratio">Median of the rounds' ratios, of Coordinator's rate to etcd's in the same round.</param>
+/// <summary>The median results of a row. A baseline row has only PostgreSQL results and no host.</summary>
+/// <param name="Ratio">
+/// The median over all rounds of Coordinator's throughput divided by etcd's throughput in the same round.
+/// </param>
 internal sealed record RowResult(Row Row, string? Host, Figures? Coordinator, Figures? Etcd, Figures? Postgres, double? Ratio)
 {
     public static RowResult OfRivals(Row row, string host, IReadOnlyList<(Figures Coordinator, Figures Etcd)> rounds) => new(

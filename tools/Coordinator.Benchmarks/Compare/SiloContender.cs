@@ -3,7 +3,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Rows on three silos, by way of the .NET client.</summary>
+/// <summary>Runs the benchmark rows against three silos through the .NET client.</summary>
 internal sealed class SiloContender(SiloCluster cluster, string host) : IContender
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -68,7 +68,7 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
             case "watch-fanout":
                 return await PrepareWatchesAsync(row, clients, keys[0], value, cancellationToken);
             default:
-                throw new ArgumentException($"Silos have no row {row.Name}.", nameof(row));
+                throw new ArgumentException($"The silo contender does not support row {row.Name}.", nameof(row));
         }
     }
 
@@ -86,7 +86,7 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
             CoordinatorClient client = clients[i % clients.Length];
             watchers.Add(async ended =>
             {
-                // The first progress says that the watch has begun.
+                // The first progress report indicates that the watch has started.
                 bool hasBegun = false;
                 await foreach (ConfigUpdate update in client.Configuration.WatchAsync(key, new WatchOptions { ReportProgress = true }, ended))
                 {

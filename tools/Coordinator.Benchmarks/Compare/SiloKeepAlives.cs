@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Sessions that are kept alive one by one over the silos' own protocol: the .NET client opens a connection for each session,
-/// and chooses by itself when to keep it alive.
+/// Sends individual session keep-alives over the raw wire protocol. The .NET client is unsuitable here, because it
+/// opens one connection per session and schedules keep-alives itself.
 /// </summary>
 internal static class SiloKeepAlives
 {
@@ -33,10 +33,10 @@ internal static class SiloKeepAlives
     {
         ServerFrame answer = await connection.AskAsync(new ClientFrame { KeepAlive = new SessionKeepAlive { SessionId = session } });
         if (answer.KeepAlive is not { Error: ErrorCode.Ok })
-            throw new InvalidOperationException($"A session was not kept alive: {answer}");
+            throw new InvalidOperationException($"A keep-alive failed: {answer}");
     }
 
-    /// <summary>A session, which would outlive the row.</summary>
+    /// <summary>Ends a session on disposal, so that it does not outlive the row.</summary>
     private sealed class Opened(WireConnection connection, long id) : IAsyncDisposable
     {
         public async ValueTask DisposeAsync() => await connection.AskAsync(

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>The figures for people: a line for each of a row's rivals.</summary>
+/// <summary>Formats the results as a text table, with one line per contender of each row.</summary>
 internal static class TextReport
 {
     private static readonly string[] Processes = ["silos", "PostgreSQL", "etcd", "client"];

@@ -1,8 +1,8 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A key that one loop changes by compare-and-set: it knows the version that its last change made.</summary>
-/// <param name="read">Its version; 0: there is no such key.</param>
-/// <param name="change">From that version; gives the new one.</param>
+/// <summary>A key that one loop updates with compare-and-set, tracking the version of its last update.</summary>
+/// <param name="read">Returns the key's version, or 0 if the key does not exist.</param>
+/// <param name="change">Updates the key from the given version and returns the new version.</param>
 internal sealed class VersionedKey(Func<Task<long>> read, Func<long, Task<long>> change)
 {
     private long? _version;
@@ -10,7 +10,7 @@ internal sealed class VersionedKey(Func<Task<long>> read, Func<long, Task<long>>
     public async Task ChangeAsync()
     {
         long expected = _version ?? await read();
-        _version = null; // If the change fails, it may have happened or not.
+        _version = null; // If the update fails, its outcome is unknown, so the version must be read again.
         _version = await change(expected);
     }
 }

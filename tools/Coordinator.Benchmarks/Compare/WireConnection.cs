@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A connection to a silo over which small requests are sent, and nothing more.</summary>
+/// <summary>A minimal wire protocol connection to a silo, which supports only small requests.</summary>
 internal sealed class WireConnection : IAsyncDisposable
 {
     private static readonly TimeSpan SessionTtl = TimeSpan.FromHours(1);
@@ -26,7 +26,8 @@ internal sealed class WireConnection : IAsyncDisposable
     public static Task<WireConnection> OpenAsync(string address, CancellationToken cancellationToken) =>
         OpenAsync(address, token: null, cancellationToken);
 
-    /// <param name="token">Null: nobody asks who calls.</param>
+    /// <summary>Opens a connection.</summary>
+    /// <param name="token">The access token, or <see langword="null"/> if authentication is disabled.</param>
     public static async Task<WireConnection> OpenAsync(string address, string? token, CancellationToken cancellationToken)
     {
         WireConnection connection = new();
@@ -70,16 +71,17 @@ internal sealed class WireConnection : IAsyncDisposable
         return await answer.Task.WaitAsync(_ended.Token);
     }
 
-    /// <exception cref="InvalidOperationException">The silo has refused it.</exception>
+    /// <summary>Executes a command.</summary>
+    /// <exception cref="InvalidOperationException">The silo rejected the command.</exception>
     public async Task<CommandResult> ExecuteAsync(Command command)
     {
         CommandAnswer? answer = (await AskAsync(new ClientFrame { Command = command })).Command;
         return answer?.Result is { Error: ErrorCode.Ok } result
             ? result
-            : throw new InvalidOperationException($"{command.OperationCase} was refused: {answer?.Result?.Error} {answer?.Message}");
+            : throw new InvalidOperationException($"{command.OperationCase} was rejected: {answer?.Result?.Error} {answer?.Message}");
     }
 
-    /// <summary>A session that needs no keep-alive while a benchmark runs.</summary>
+    /// <summary>Opens a session whose TTL is long enough to need no keep-alives during a benchmark.</summary>
     public async Task<long> OpenSessionAsync()
     {
         CreateSession create = new()
@@ -118,7 +120,7 @@ internal sealed class WireConnection : IAsyncDisposable
                 }
                 while (!part.EndOfMessage);
                 if (part.MessageType == WebSocketMessageType.Close)
-                    throw new WebSocketException($"The silo has closed the connection: {_socket.CloseStatusDescription}");
+                    throw new WebSocketException($"The silo closed the connection: {_socket.CloseStatusDescription}");
                 frames.Clear();
                 if (decoder.Decode(message.AsSpan(0, length), frames) is { } error)
                     throw new WebSocketException(error.Message);

@@ -1,8 +1,8 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A row made ready on one of the rivals: connected, and with what it needs in place.</summary>
-/// <param name="operation">What is measured; told which of the row's loops does it.</param>
-/// <param name="resources">Let go of afterwards, the last first.</param>
+/// <summary>A row that is prepared to run on one contender, with its connections and data in place.</summary>
+/// <param name="operation">The measured operation, which receives the index of the calling loop.</param>
+/// <param name="resources">The resources to dispose afterward, in reverse order.</param>
 internal sealed class Workload(Func<int, Task> operation, IEnumerable<IAsyncDisposable> resources) : IAsyncDisposable
 {
     private readonly IAsyncDisposable[] _resources = [.. resources];

@@ -3,12 +3,14 @@ using Grpc.Net.Client;
 
 namespace Coordinator.Benchmarks.Etcd;
 
-/// <summary>One connection to a member and, for what needs one, a lease: what etcd calls a session.</summary>
+/// <summary>
+/// One connection to an etcd member. It can also grant leases, which are etcd's equivalent of sessions.
+/// </summary>
 internal sealed class EtcdClient : IAsyncDisposable
 {
     private const long TtlSeconds = 3600;
 
-    // With a handler of its own it has a connection of its own.
+    // Each channel has its own handler and therefore its own connection.
     private readonly GrpcChannel _channel;
 
     public EtcdClient(string address)
@@ -38,7 +40,7 @@ internal sealed class EtcdClient : IAsyncDisposable
     public async Task<long> VersionAsync(ByteString key) =>
         (await Keys.RangeAsync(new RangeRequest { Key = key })).Kvs is [var found] ? found.Version : 0;
 
-    /// <summary>Puts if the key is at that version.</summary>
+    /// <summary>Writes the value if the key has the given version.</summary>
     /// <returns>The new version.</returns>
     public async Task<long> CompareAndSetAsync(ByteString key, ByteString value, long version)
     {
@@ -47,7 +49,7 @@ internal sealed class EtcdClient : IAsyncDisposable
             Compare = { new Compare { Target = Compare.Types.Target.Version, Key = key, Version = version } },
             Success = { new RequestOp { Put = new PutRequest { Key = key, Value = value } } },
         });
-        return answer.Succeeded ? version + 1 : throw new InvalidOperationException("The key has another version.");
+        return answer.Succeeded ? version + 1 : throw new InvalidOperationException("The key's version does not match the expected version.");
     }
 
     public ValueTask DisposeAsync()

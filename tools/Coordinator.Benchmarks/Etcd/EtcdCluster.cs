@@ -5,8 +5,8 @@ using Grpc.Net.Client;
 namespace Coordinator.Benchmarks.Etcd;
 
 /// <summary>
-/// Three members of an etcd cluster on fresh data, as they are out of the box: with fsync, and 100 ms between heartbeats. Gone
-/// without a trace when disposed.
+/// A new three-member etcd cluster with default settings, which include fsync and a 100 ms heartbeat interval.
+/// Disposing it stops the members and deletes their data.
 /// </summary>
 internal sealed class EtcdCluster : IFailoverCluster
 {
@@ -14,7 +14,8 @@ internal sealed class EtcdCluster : IFailoverCluster
 
     private const int Members = 3;
 
-    // Nothing is compacted, which would cost it time. By default it takes no more writes at 2 GiB.
+    // Raise the default 2 GiB quota, at which etcd rejects writes. The benchmark never compacts, because that would
+    // slow etcd down.
     private const long BytesMax = 64L << 30;
     private static readonly TimeSpan StartTimeMax = TimeSpan.FromMinutes(1);
 
@@ -45,7 +46,10 @@ internal sealed class EtcdCluster : IFailoverCluster
         }
     }
 
-    /// <summary>The addresses of all members, the leader's first; none while one doesn't answer or nobody leads.</summary>
+    /// <summary>
+    /// Returns the addresses of all members with the leader first, or an empty array if a member is unresponsive or
+    /// there is no leader.
+    /// </summary>
     public async Task<string[]> AddressesAsync(CancellationToken cancellationToken)
     {
         List<(string Url, bool Leads)> members = [];
@@ -84,7 +88,8 @@ internal sealed class EtcdCluster : IFailoverCluster
         Directory.Delete(_folder, recursive: true);
     }
 
-    /// <returns>As <see cref="AddressesAsync"/>, once there are any.</returns>
+    /// <summary>Waits until all members respond and there is a leader.</summary>
+    /// <returns>The same as <see cref="AddressesAsync"/>.</returns>
     private async Task<string[]> ReadyAsync(CancellationToken cancellationToken)
     {
         long startedAt = Stopwatch.GetTimestamp();
@@ -93,7 +98,7 @@ internal sealed class EtcdCluster : IFailoverCluster
             if (await AddressesAsync(cancellationToken) is { Length: > 0 } addresses)
                 return addresses;
             if (_members.FirstOrDefault(member => member.HasExited) is { } ended)
-                throw new InvalidOperationException($"etcd has ended:\n{ended.Output}");
+                throw new InvalidOperationException($"etcd exited:\n{ended.Output}");
             if (Stopwatch.GetElapsedTime(startedAt) > StartTimeMax)
                 throw new InvalidOperationException($"etcd has no leader after {StartTimeMax}:\n{_members[0].Output}");
             await Task.Delay(100, cancellationToken);

@@ -4,8 +4,8 @@ using Grpc.Core;
 namespace Coordinator.Benchmarks.Etcd;
 
 /// <summary>
-/// Puts one key, over and over until a member acknowledges it. A member that has lost its leader keeps a write for seconds, and so the
-/// next one is asked after a moment: as good as a client can do.
+/// Writes one key, retrying until a member acknowledges it. A member that has lost its leader blocks a write for
+/// seconds, so the writer switches members after a short timeout, which is the best that a client can do.
 /// </summary>
 internal sealed class EtcdFailoverWriter(string[] addresses) : IAsyncDisposable
 {

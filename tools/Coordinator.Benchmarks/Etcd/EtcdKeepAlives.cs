@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Coordinator.Benchmarks.Etcd;
 
-/// <summary>The stream over which a client renews its leases, as etcd's own client has it: one for all of them.</summary>
+/// <summary>Renews all leases of a client over a single stream, as the official etcd client does.</summary>
 internal sealed class EtcdKeepAlives : IAsyncDisposable
 {
     private readonly AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> _stream;
@@ -17,7 +17,7 @@ internal sealed class EtcdKeepAlives : IAsyncDisposable
         _receiving = ReceiveAsync();
     }
 
-    /// <summary>One at a time for each lease.</summary>
+    /// <summary>Renews a lease. Only one renewal per lease may be in flight.</summary>
     public async Task RenewAsync(long lease)
     {
         TaskCompletionSource<long> answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -32,7 +32,7 @@ internal sealed class EtcdKeepAlives : IAsyncDisposable
             _sending.Release();
         }
         if (await answer.Task <= 0)
-            throw new InvalidOperationException("The lease is over.");
+            throw new InvalidOperationException("The lease has expired.");
     }
 
     public async ValueTask DisposeAsync()

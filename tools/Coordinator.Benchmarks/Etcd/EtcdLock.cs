@@ -3,8 +3,8 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks.Etcd;
 
 /// <summary>
-/// A lock by the recipe of etcd's own client: the session's key below the lock's name is made, and whoever has the oldest one
-/// holds the lock. For one that nobody else wants; waiting is left to <see cref="Lock.LockClient"/>.
+/// An uncontended lock that follows the recipe of the official etcd client. The session creates a key under the lock's
+/// name, and the oldest key holds the lock. Contended locks use <see cref="Lock.LockClient"/> instead.
 /// </summary>
 internal sealed class EtcdLock
 {
@@ -21,7 +21,7 @@ internal sealed class EtcdLock
             Range = new RangeRequest
             {
                 Key = ByteString.CopyFromUtf8(name + "/"),
-                RangeEnd = ByteString.CopyFromUtf8(name + "0"), // What follows '/'.
+                RangeEnd = ByteString.CopyFromUtf8(name + "0"), // '0' is the character after '/'.
                 Limit = 1,
                 SortOrder = RangeRequest.Types.SortOrder.Ascend,
                 SortTarget = RangeRequest.Types.SortTarget.Create,

@@ -5,8 +5,8 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Locks;
 
 /// <summary>
-/// A PostgreSQL as an application has it: one address, and behind that a server with an asynchronous standby. What is done to it is what
-/// happens to such ones. Gone when disposed.
+/// A typical application database, which is a PostgreSQL server with an asynchronous standby behind one address. It can
+/// simulate a crash and a failover. Disposing it deletes the data.
 /// </summary>
 internal sealed class ApplicationDatabase : IAsyncDisposable
 {
@@ -49,14 +49,17 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
         }
     }
 
-    /// <summary>As after a crash: sessions end without a farewell.</summary>
+    /// <summary>Simulates a crash and restart, which drops all sessions abruptly.</summary>
     public async Task RestartAsync()
     {
         await StopAsync(_primary);
         await StartAsync(_primary, _port);
     }
 
-    /// <summary>Makes a standby that has all that there is now, and nothing of what is written later.</summary>
+    /// <summary>
+    /// Creates a standby that has the current data but receives no later writes. Returns a function that fails over to
+    /// it.
+    /// </summary>
     public async Task<Func<Task>> MakeLaggingStandbyAsync(CancellationToken cancellationToken)
     {
         string standby = Path.Combine(_folder, $"standby{Guid.NewGuid():N}");
@@ -65,7 +68,7 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
         await RunAsync(
             PostgresPrograms.PathOf(_programs.Folder, "pg_basebackup"), "-D", standby, "-d", $"host=127.0.0.1 port={_port} user={User}", "-R", "-X", "stream",
             "--checkpoint=fast");
-        // It receives nothing more from here on.
+        // Stop replication from this point.
         await File.AppendAllTextAsync(Path.Combine(standby, "postgresql.auto.conf"), "primary_conninfo = ''\n", cancellationToken);
         await StartAsync(standby, port);
         return async () =>
@@ -78,7 +81,7 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
         };
     }
 
-    /// <summary>How many connections others than this process have.</summary>
+    /// <summary>Returns the number of client connections, excluding the one that counts them.</summary>
     public async Task<int> CountConnectionsAsync()
     {
         await using NpgsqlConnection connection = new(ConnectionString + ";Pooling=false;Application Name=counts");

@@ -3,7 +3,7 @@ using System.Threading.Channels;
 
 namespace Coordinator.Benchmarks.Locks;
 
-/// <summary>A process of <see cref="LockApplication"/>.</summary>
+/// <summary>A child process that runs <see cref="LockApplication"/>.</summary>
 internal sealed class ApplicationProcess : IAsyncDisposable
 {
     private static readonly TimeSpan StartMax = TimeSpan.FromMinutes(2);
@@ -28,7 +28,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
 
     public bool HasExited => _process.HasExited;
 
-    /// <summary>When it was told that its lock is lost.</summary>
+    /// <summary>Completes with the timestamp at which the application learned that its lock was lost.</summary>
     public Task<long> LostAt => _lost.Task;
 
     public static async Task<ApplicationProcess> StartAsync(string kind, string locks, ApplicationDatabase database)
@@ -41,7 +41,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        // What it leaves behind when it is killed goes with the database.
+        // Put temporary files in the database's folder, so that they are deleted even if the process is killed.
         start.Environment["TMPDIR"] = database.Folder;
         ApplicationProcess application = new(Process.Start(start)!);
         application._process.BeginOutputReadLine();
@@ -50,7 +50,8 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         return application;
     }
 
-    /// <returns>What it answers, whenever that is.</returns>
+    /// <summary>Sends a command to the application.</summary>
+    /// <returns>The application's response, without a timeout.</returns>
     public async Task<string> AskAsync(string order)
     {
         await _process.StandardInput.WriteLineAsync(order);
@@ -60,7 +61,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
 
     public Task SignalAsync(string signal) => ServerProcess.SignalAsync(Pid, signal);
 
-    /// <summary>In order if it can: what it holds would be in the way of what is shown next.</summary>
+    /// <summary>Stops the process, gracefully if possible, so that its locks do not affect the next trial.</summary>
     public async ValueTask DisposeAsync()
     {
         if (!_process.HasExited)

@@ -6,7 +6,7 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Locks;
 
 /// <summary>
-/// An instance of an application, in a process of its own, that does as it is told line by line and answers with a line for each event.
+/// An application instance in its own process. It reads one command per line and writes one line per event.
 /// </summary>
 internal static class LockApplication
 {
@@ -15,7 +15,10 @@ internal static class LockApplication
     private const string Contested = "orders/42";
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <param name="args">The kind of its locks, where they are, and the application's database.</param>
+    /// <summary>Runs the application.</summary>
+    /// <param name="args">
+    /// The lock kind, the address of the lock service, and the connection string of the application's database.
+    /// </param>
     public static async Task<int> RunAsync(string[] args)
     {
         await using LockKind kind = await LockKind.StartAsync(args[0], args[1]);
@@ -45,7 +48,7 @@ internal static class LockApplication
 
     private static void Say(string text) => Console.WriteLine(text);
 
-    /// <summary>While the database is away, an application tries again.</summary>
+    /// <summary>Retries the operation while the database is unavailable, as an application would.</summary>
     private static async Task<T> UntilItWorksAsync<T>(Func<Task<T>> operation)
     {
         while (true)
@@ -61,7 +64,10 @@ internal static class LockApplication
         }
     }
 
-    /// <summary>What the lock is for. Where there is a token, the table refuses one that is lower than the highest it has seen.</summary>
+    /// <summary>
+    /// Performs the write that the lock protects. If there is a fencing token, the table rejects it when it is lower
+    /// than the highest one seen.
+    /// </summary>
     private static async Task<bool> WriteAsync(NpgsqlDataSource database, long? token)
     {
         await using NpgsqlCommand write = database.CreateCommand(
@@ -70,7 +76,7 @@ internal static class LockApplication
         return await write.ExecuteNonQueryAsync() == 1;
     }
 
-    /// <summary>Each worker takes and gives back a lock that nobody else wants.</summary>
+    /// <summary>Measures acquire and release, with one uncontended lock per worker.</summary>
     private static async Task<string> MeasureAsync(LockKind kind, int workers, int seconds)
     {
         long endsAt = Stopwatch.GetTimestamp() + (seconds * Stopwatch.Frequency);

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Benchmarks.Locks;
 
-/// <summary>One way to take a lock, as an application has it.</summary>
+/// <summary>A lock implementation, as an application would use it.</summary>
 internal abstract class LockKind : IAsyncDisposable
 {
     public const string DistributedLock = "DistributedLock.Postgres";
@@ -14,7 +14,8 @@ internal abstract class LockKind : IAsyncDisposable
 
     public static readonly string[] All = [DistributedLock, InApplication, Cluster];
 
-    /// <param name="address">A connection string, or the silos' addresses with commas between them.</param>
+    /// <summary>Starts a lock implementation.</summary>
+    /// <param name="address">A connection string, or a comma-separated list of silo addresses.</param>
     public static async Task<LockKind> StartAsync(string kind, string address) => kind switch
     {
         DistributedLock => new OfDistributedLock(address),
@@ -24,14 +25,14 @@ internal abstract class LockKind : IAsyncDisposable
 
     private static OfClient OfCluster(CoordinatorClient client) => new(client, client);
 
-    /// <summary>However long that takes.</summary>
+    /// <summary>Acquires the lock, waiting as long as necessary.</summary>
     public abstract Task<HeldLock> AcquireAsync(string name);
 
     public abstract ValueTask DisposeAsync();
 
     private sealed class OfDistributedLock(string connectionString) : LockKind
     {
-        // A pool for 100 workers: each lock that is held takes a connection.
+        // Size the pool for 100 workers, because each held lock uses a connection.
         private readonly string _connectionString = connectionString + ";Maximum Pool Size=200";
 
         public override async Task<HeldLock> AcquireAsync(string name)
@@ -44,7 +45,8 @@ internal abstract class LockKind : IAsyncDisposable
         public override ValueTask DisposeAsync() => ValueTask.CompletedTask;
     }
 
-    /// <param name="owner">What ends the client, or the client itself.</param>
+    /// <summary>Acquires locks through a Coordinator client.</summary>
+    /// <param name="owner">The object whose disposal stops the client, which can be the client itself.</param>
     private sealed class OfClient(CoordinatorClient client, IAsyncDisposable owner) : LockKind
     {
         private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
@@ -58,14 +60,14 @@ internal abstract class LockKind : IAsyncDisposable
         public override ValueTask DisposeAsync() => owner.DisposeAsync();
     }
 
-    /// <summary>An application with the one line, and nothing else.</summary>
+    /// <summary>A minimal application that only calls <c>AddCoordinator</c>.</summary>
     private sealed class Application(IHost host) : IAsyncDisposable
     {
         public static async Task<LockKind> StartAsync(string connectionString)
         {
             HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
             builder.Configuration["ConnectionStrings:shop"] = connectionString;
-            // No file of this machine's may know more than the database, as in a container.
+            // Use a new data folder, as in a container, so that no local file has newer information than the database.
             builder.AddCoordinator("shop", options => options.DataFolder = Directory.CreateTempSubdirectory("coordinator-benchmark-instance-").FullName);
             IHost host = builder.Build();
             await host.StartAsync();
@@ -80,6 +82,10 @@ internal abstract class LockKind : IAsyncDisposable
     }
 }
 
-/// <param name="Token">Null: this kind of lock has none.</param>
-/// <param name="Lost">Only if somebody asks for it does DistributedLock watch the connection.</param>
+/// <summary>An acquired lock.</summary>
+/// <param name="Token">The fencing token, or <see langword="null"/> if this lock kind has none.</param>
+/// <param name="Lost">
+/// Returns the lost token. It is a function because DistributedLock monitors the connection only after the token is
+/// requested.
+/// </param>
 internal sealed record HeldLock(IAsyncDisposable Handle, long? Token, Func<CancellationToken> Lost);

@@ -4,13 +4,13 @@ using System.Globalization;
 namespace Coordinator.Benchmarks.Locks;
 
 /// <summary>
-/// Something befalls the holder of a lock, or its database. Told is when another instance has the lock, when the holder hears that it has lost
-/// it, and whether the holder's late write is still taken.
+/// Injects a failure into a lock's holder or database. It reports when another instance acquires the lock, when the
+/// holder learns of the loss, and whether the holder's late write is accepted.
 /// </summary>
-/// <param name="befall">Given the holder.</param>
+/// <param name="befall">Injects the failure. It receives the holder's process.</param>
 internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befall)
 {
-    /// <summary>More than grants are held back for after writes were lost.</summary>
+    /// <summary>The maximum wait for the lock, which exceeds the grace period after data loss.</summary>
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(100);
 
     private static readonly TimeSpan ToldMax = TimeSpan.FromSeconds(30);
@@ -21,26 +21,26 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befa
     {
         yield return new("the holder is killed", holder => holder.SignalAsync("KILL"));
         if (kind == LockKind.DistributedLock)
-            yield return new("the same, and it didn't watch its lock", holder => holder.SignalAsync("KILL")) { Order = "hold-unwatched" };
-        yield return new("the holder is paused, and goes on later", holder => holder.SignalAsync("STOP"));
+            yield return new("the holder is killed, without loss monitoring", holder => holder.SignalAsync("KILL")) { Order = "hold-unwatched" };
+        yield return new("the holder is paused and later resumes", holder => holder.SignalAsync("STOP"));
         if (kind == LockKind.Cluster)
         {
-            yield return new("the leading silo's database is killed", async _ => await ServerProcess.SignalAsync(
+            yield return new("the leader's database is killed", async _ => await ServerProcess.SignalAsync(
                 cluster.PeerServers[await cluster.LeaderAsync()].Pid, "KILL"));
             yield break;
         }
         yield return new("the database is restarted", _ => database.RestartAsync());
         Func<Task>? failOver = null;
-        yield return new("a standby takes over that lacks the last writes", _ => failOver!())
+        yield return new("failover to a standby that lacks the last writes", _ => failOver!())
         {
             Prepare = async () => failOver = await database.MakeLaggingStandbyAsync(CancellationToken.None),
         };
     }
 
-    /// <summary>How the holder takes the lock.</summary>
+    /// <summary>The command with which the holder acquires the lock.</summary>
     private string Order { get; init; } = "hold";
 
-    /// <summary>Before the lock is taken.</summary>
+    /// <summary>Runs before the lock is acquired.</summary>
     private Func<Task> Prepare { get; init; } = () => Task.CompletedTask;
 
     public async Task<string> RunAsync(string kind, string locks, ApplicationDatabase database)
@@ -56,18 +56,18 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befa
         bool isGranted = await Task.WhenAny(waiting, Task.Delay(WaitMax)) == waiting;
         long grantedAt = Stopwatch.GetTimestamp();
         if (!isGranted)
-            return holder.LostAt.IsCompleted ? "the holder has lost it, and nobody else has it yet" : "the holder keeps it";
-        string granted = $"another one has it after {Seconds(begun, grantedAt)} s";
+            return holder.LostAt.IsCompleted ? "the holder lost the lock, and no other instance has acquired it yet" : "the holder keeps the lock";
+        string granted = $"another instance acquires it after {Seconds(begun, grantedAt)} s";
         if (holder.HasExited)
             return granted;
         await next.AskAsync("write");
         await holder.SignalAsync("CONT");
         string late = await holder.AskAsync("write");
         await Task.WhenAny(holder.LostAt, Task.Delay(ToldMax));
-        string told = !holder.LostAt.IsCompleted ? "the holder never hears of it"
-            : holder.LostAt.Result <= grantedAt ? $"the holder has known it for {Seconds(holder.LostAt.Result, grantedAt)} s"
-            : $"the holder hears of it {Seconds(grantedAt, holder.LostAt.Result)} s later";
-        return $"{granted}; {told}; its late write is {(late == "refused" ? "refused" : "taken")}";
+        string told = !holder.LostAt.IsCompleted ? "the holder is never notified"
+            : holder.LostAt.Result <= grantedAt ? $"the holder was notified {Seconds(holder.LostAt.Result, grantedAt)} s earlier"
+            : $"the holder is notified {Seconds(grantedAt, holder.LostAt.Result)} s later";
+        return $"{granted}; {told}; its late write is {(late == "refused" ? "rejected" : "accepted")}";
     }
 
     private static string Seconds(long from, long to) =>

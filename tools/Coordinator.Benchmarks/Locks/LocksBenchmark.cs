@@ -5,8 +5,8 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Locks;
 
 /// <summary>
-/// The same lock by DistributedLock.Postgres, by the instances of an application themselves, and by a cluster of its own: how fast, at what
-/// cost, and what survives what.
+/// Compares the speed, resource use and failure behavior of the same lock with DistributedLock.Postgres, with
+/// Coordinator inside the application, and with a dedicated cluster.
 /// </summary>
 internal static class LocksBenchmark
 {
@@ -19,7 +19,7 @@ internal static class LocksBenchmark
             return 2;
         if (!OperatingSystem.IsLinux())
         {
-            Console.Error.WriteLine("locks reads /proc, which only Linux has.");
+            Console.Error.WriteLine("locks requires Linux, because it reads /proc.");
             return 2;
         }
         return await StopSignals.RunAsync(stopped => RunAsync(rounds, stopped));
@@ -41,7 +41,7 @@ internal static class LocksBenchmark
 
         await MeasureAsync(rounds, database, cluster, LocksOf, stopped);
         Console.WriteLine();
-        Console.WriteLine("An instance holds a lock, and another one waits for it:");
+        Console.WriteLine("One instance holds a lock while another waits for it:");
         foreach (string kind in LockKind.All)
         {
             foreach (LockTrial trial in LockTrial.Of(kind, database, cluster))
@@ -62,10 +62,11 @@ internal static class LocksBenchmark
             for (int turn = 0; turn < LockKind.All.Length; turn++)
             {
                 string kind = LockKind.All[(round + turn) % LockKind.All.Length];
-                // The first one keeps the log, where the application does that itself; the second one is measured.
+                // With Coordinator inside the application, the first instance is the primary instance. The second
+                // instance is measured.
                 await using ApplicationProcess first = await ApplicationProcess.StartAsync(kind, locksOf(kind), database);
                 await using ApplicationProcess second = await ApplicationProcess.StartAsync(kind, locksOf(kind), database);
-                // What a program compiles while it serves its first requests is no lock's cost.
+                // Warm up, so that JIT compilation is not measured.
                 await second.AskAsync($"measure {Workers[^1]} {Seconds}");
                 foreach (int workers in Workers)
                 {
@@ -84,7 +85,7 @@ internal static class LocksBenchmark
             }
         }
 
-        Console.WriteLine($"Medians of {rounds} rounds of {Seconds} s, in turns; times: of DistributedLock's rate in the same round");
+        Console.WriteLine($"Medians of {rounds} alternating rounds of {Seconds} s; times: throughput relative to DistributedLock in the same round");
         Console.WriteLine($"{"",-26}{"workers",8}{"ops/s",9}{"p50 ms",9}{"times",8}");
         foreach (int workers in Workers)
         {
@@ -103,7 +104,7 @@ internal static class LocksBenchmark
         foreach (string kind in LockKind.All)
             Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{kind,-26}{costs[kind].Connections,44}{costs[kind].Mebibytes,24:F0}"));
         double silos = cluster.SiloPids.Sum(pid => ProcessTimes.ResidentBytes(pid)) / (double)(1 << 20);
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"The cluster's three silos take {silos:F0} MiB more, and each its own PostgreSQL."));
+        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"The cluster's three silos use an additional {silos:F0} MiB, and each has its own PostgreSQL."));
     }
 
     private static double Number(string text) => double.Parse(text, CultureInfo.InvariantCulture);

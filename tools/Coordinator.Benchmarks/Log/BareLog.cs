@@ -9,8 +9,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Benchmarks.Log;
 
 /// <summary>
-/// A peer's log without its peer: entries are appended by the product's own fenced statement, with what a peer of three sees of the
-/// others' storage meanwhile, and nothing else is done. What a group costs more is the price of replication and of the state.
+/// Appends to a peer's log without running the peer. It uses the production fenced statement, including the sightings
+/// that one of three peers would write. The difference from a real group is the cost of replication and the state
+/// machine.
 /// </summary>
 internal sealed class BareLog : IAsyncDisposable
 {
@@ -37,14 +38,14 @@ internal sealed class BareLog : IAsyncDisposable
         try
         {
             var blank = new ArrayBufferWriter<byte>();
-            // At this program's feature level, which decides how entries are stored.
+            // Use this build's feature level, which determines how entries are stored.
             GroupMembership nobody = CoordinationState.CreateBlank(Guid.Empty, Key.Group).Membership;
             CoordinationState.Create(StateSettings.Default, nobody, index: 0, FirstTerm).WriteSnapshot(blank);
             NewPeer peer = new(Key, Guid.NewGuid(), new HardState(FirstTerm, PeerId.None, 0), 0, FirstTerm, blank.WrittenMemory);
             await database.BootstrapAsync(Guid.NewGuid(), groups: 1, [peer], cancellationToken);
             return await database.ActivateAsync(Key, "benchmark", cancellationToken) is ActivationResult.Activated activated
                 ? new BareLog(database, activated.Peer)
-                : throw new InvalidOperationException("The peer that was just made cannot be activated.");
+                : throw new InvalidOperationException("Failed to activate the newly created peer.");
         }
         catch
         {
@@ -53,8 +54,8 @@ internal sealed class BareLog : IAsyncDisposable
         }
     }
 
-    /// <summary>One batch after the other, for so long.</summary>
-    /// <returns>Entries in a second.</returns>
+    /// <summary>Appends batches sequentially for the given duration.</summary>
+    /// <returns>The number of entries per second.</returns>
     public async Task<double> AppendAsync(int batch, ReadOnlyMemory<byte> data, TimeSpan duration, CancellationToken cancellationToken)
     {
         long startedAt = Stopwatch.GetTimestamp();
@@ -85,7 +86,7 @@ internal sealed class BareLog : IAsyncDisposable
             Sightings = [.. Others.Select(other => new PeerSighting(other, new StorageMark(Guid.Empty, _epoch, _writeSeq)))],
         });
         if (outcome != WriteOutcome.Committed)
-            throw new InvalidOperationException($"A write ended as {outcome}.");
+            throw new InvalidOperationException($"A write ended with outcome {outcome}.");
         _lastIndex += batch;
     }
 }

@@ -4,7 +4,10 @@ using Npgsql;
 
 namespace Coordinator.Benchmarks.Log;
 
-/// <summary>Private PostgreSQL servers as silos have them, with their settings, but without a silo; gone when disposed.</summary>
+/// <summary>
+/// Private PostgreSQL servers with the settings that silos use, but without any silo. Disposing them deletes their
+/// data.
+/// </summary>
 internal sealed class BenchmarkServers : IAsyncDisposable
 {
     private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(60);
@@ -33,15 +36,17 @@ internal sealed class BenchmarkServers : IAsyncDisposable
         }
     }
 
-    /// <summary>Makes an empty database on each.</summary>
-    /// <returns>Their connection strings.</returns>
+    /// <summary>Creates an empty database on each server.</summary>
+    /// <returns>The connection strings of the databases.</returns>
     public async Task<string[]> CreateDatabasesAsync(string name, CancellationToken cancellationToken)
     {
         await ExecuteAsync($"CREATE DATABASE {name}", cancellationToken);
         return [.. _connectionStrings.Select(one => new NpgsqlConnectionStringBuilder(one) { Database = name }.ConnectionString)];
     }
 
-    /// <summary>So that what comes next finds servers without old work to do.</summary>
+    /// <summary>
+    /// Drops the databases and runs a checkpoint, so that no leftover work affects the next measurement.
+    /// </summary>
     public async Task DropDatabasesAsync(string name, CancellationToken cancellationToken)
     {
         await ExecuteAsync($"DROP DATABASE {name} WITH (FORCE)", cancellationToken);

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Benchmarks.Log;
 
 /// <summary>
-/// One group with a peer in each of several databases, in this process: all that the peers do, and neither clients nor links
-/// over a network.
+/// One in-process group with a peer in each of several databases. It runs the full peer logic without clients or
+/// network links.
 /// </summary>
 internal sealed class GroupInMemory : IAsyncDisposable
 {
@@ -46,7 +46,7 @@ internal sealed class GroupInMemory : IAsyncDisposable
         }
     }
 
-    /// <summary>The gateway beside the leader, once there is one.</summary>
+    /// <summary>Waits for a leader, and returns the gateway of the leader's silo.</summary>
     public async Task<GroupGateway> LeaderAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks.Log;
 
 /// <summary>
-/// The replicated log beside its floor: what three PostgreSQL servers append at most, what one group of three peers makes of
-/// that, and how large the tables get.
+/// Compares the replicated log with its baseline. It measures the maximum append rate of three PostgreSQL servers, the
+/// rate of a group of three peers on them, and the table sizes.
 /// </summary>
 internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 {
@@ -18,20 +18,23 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 
     private const int Parts = 10;
 
-    /// <summary>Of the entries, for each number of workers that is tried first.</summary>
+    /// <summary>The divisor for the number of entries in each trial run that selects the worker count.</summary>
     private const int TrialShare = 40;
 
     private const double Mebibyte = 1 << 20;
 
     private static readonly int[] Batches = [1, 64, 512, 4_096];
 
-    /// <summary>A few make small batches; of thousands each request lives long, which the garbage collector pays for.</summary>
+    /// <summary>
+    /// The worker counts to try. Too few workers produce small batches, and thousands keep requests alive longer, which
+    /// increases garbage collection cost.
+    /// </summary>
     private static readonly int[] Workers = [256, 1_024, 4_096];
 
     private static readonly TimeSpan WarmUpTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan FloorTime = TimeSpan.FromSeconds(5);
 
-    // Bytes that no page compresses.
+    // Random bytes, so that the value cannot be compressed.
     private readonly ByteString _value = ByteString.CopyFrom(RandomBytes());
     private readonly string[] _keys = [.. Enumerable.Range(0, Keys).Select(i => $"bench/{i:D8}")];
 
@@ -59,7 +62,8 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
         await MeasureGroupAsync(group, databases, floor);
     }
 
-    /// <returns>Entries in a second, in full batches.</returns>
+    /// <summary>Measures the baseline append rate.</summary>
+    /// <returns>The number of entries per second with the largest batch size.</returns>
     private async Task<double> MeasureFloorAsync(BenchmarkServers servers)
     {
         const string Database = "bare";
@@ -88,7 +92,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
     {
         Console.WriteLine($"\na group of {Peers} peers on them\n{"workers",9} {"entries/s",10} {"of the floor",13}");
         GroupGateway leader = await group.LeaderAsync(stopped);
-        // The first load is for the compiler.
+        // The first run warms up the JIT compiler.
         await PutAsync(leader, Workers[^1], entries / TrialShare);
         int best = 0;
         double highest = 0;
@@ -114,7 +118,8 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
             + $"{$"{times.Min():F1}-{times.Max():F1}",19}");
     }
 
-    /// <returns>Entries in a second.</returns>
+    /// <summary>Writes the given number of entries.</summary>
+    /// <returns>The number of entries per second.</returns>
     private async Task<double> PutAsync(GroupGateway leader, int workers, int count)
     {
         long startedAt = Stopwatch.GetTimestamp();
@@ -125,7 +130,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
             {
                 CommandAnswer answer = await leader.ExecuteAsync(Put(i), stopped);
                 if (answer.Result.Error != ErrorCode.Ok)
-                    throw new InvalidOperationException($"A put was refused: {answer.Message}");
+                    throw new InvalidOperationException($"A put was rejected: {answer.Message}");
             }
         })));
         return count / Stopwatch.GetElapsedTime(startedAt).TotalSeconds;

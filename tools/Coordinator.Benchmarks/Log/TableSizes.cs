@@ -2,8 +2,8 @@ using Npgsql;
 
 namespace Coordinator.Benchmarks.Log;
 
-/// <summary>What the tables of a database with one peer take on disk, and how much of that is needed to start again.</summary>
-/// <param name="KeptBytes">The snapshot in force, and the entries after it.</param>
+/// <summary>The disk usage of a database with one peer, and the part of it that is needed for a restart.</summary>
+/// <param name="KeptBytes">The size of the current snapshot and the entries after it.</param>
 internal sealed record TableSizes(long Bytes, long KeptBytes)
 {
     private const string Sql =

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Benchmarks.Micro;
 
-/// <summary>What the core does for each command that is written, piece by piece.</summary>
+/// <summary>Microbenchmarks for each step that the core performs for a write command.</summary>
 #pragma warning disable CA1515 // BenchmarkDotNet makes a class that derives from it, in another assembly.
 public class CoreBenchmarks
 #pragma warning restore CA1515
@@ -36,7 +36,7 @@ public class CoreBenchmarks
         _proposals = [new Proposal(_encoded, 0)];
     }
 
-    /// <summary>A follower takes a heartbeat and answers it.</summary>
+    /// <summary>Measures a follower receiving a heartbeat and responding to it.</summary>
     [Benchmark]
     public int Step()
     {
@@ -46,7 +46,7 @@ public class CoreBenchmarks
         return messages;
     }
 
-    /// <summary>From the proposal to the commit on the leader, with the work of all three peers.</summary>
+    /// <summary>Measures the work of all three peers from a proposal to its commit on the leader.</summary>
     [Benchmark]
     public void Commit() => _cluster.Commit(_proposals);
 
@@ -56,17 +56,17 @@ public class CoreBenchmarks
     [Benchmark]
     public Command Decode() => Command.Parser.ParseFrom(_encoded);
 
-    /// <summary>The replicated state changes one setting.</summary>
+    /// <summary>Measures applying one configuration change to the replicated state.</summary>
     [Benchmark]
     public CommandResult Apply()
     {
         _effects.Clear();
         long index = _state.AppliedIndex + 1;
         ApplyResult applied = _state.Apply(index, new Term(1), index, _command, _effects);
-        return applied.Result is { Error: ErrorCode.Ok } result ? result : throw new InvalidOperationException($"Refused: {applied.Result}");
+        return applied.Result is { Error: ErrorCode.Ok } result ? result : throw new InvalidOperationException($"The command was rejected: {applied.Result}");
     }
 
-    /// <summary>One entry to a log in memory.</summary>
+    /// <summary>Measures appending one entry to an in-memory log.</summary>
     [Benchmark]
     public void Append()
     {

@@ -9,7 +9,7 @@ using BenchmarkDotNet.Toolchains.InProcess.Emit;
 
 namespace Coordinator.Benchmarks.Micro;
 
-/// <summary>Runs <see cref="CoreBenchmarks"/> in this process, and leaves no files behind.</summary>
+/// <summary>Runs <see cref="CoreBenchmarks"/> in this process and deletes the artifacts afterward.</summary>
 internal static class MicroCommand
 {
     public static int Run()

@@ -4,15 +4,16 @@ using System.Text.Json;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// The access policy of a company with some dozens of teams. Who measures is in two of them and has the rights that he uses from
-/// the last role, as a matter that is looked up first would cost less than others.
+/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams and gets the
+/// permissions that it uses from the last role, because an earlier match would be unrealistically cheap.
 /// </summary>
 internal static class BenchmarkPolicy
 {
     private const int Teams = 48;
     private static readonly string[] Groups = ["services", "team-7", "team-31"];
 
-    /// <param name="http">Has the operator's token.</param>
+    /// <summary>Installs the access policy.</summary>
+    /// <param name="http">A client that sends the operator token.</param>
     public static async Task PutAsync(HttpClient http, string silo, CancellationToken cancellationToken)
     {
         object[] roles =
@@ -31,7 +32,8 @@ internal static class BenchmarkPolicy
         await CheckAsync(answer, cancellationToken);
     }
 
-    /// <param name="http">Has the operator's token.</param>
+    /// <summary>Creates an access token for the identity.</summary>
+    /// <param name="http">A client that sends the operator token.</param>
     public static async Task<string> NewTokenAsync(HttpClient http, string silo, string identity, CancellationToken cancellationToken)
     {
         using HttpResponseMessage answer = await http.PostAsJsonAsync(

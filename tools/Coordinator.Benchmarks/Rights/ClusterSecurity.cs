@@ -3,7 +3,10 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Benchmarks.Rights;
 
-/// <summary>How far a cluster is closed: with TLS for clients and between silos, with rights, with both, or not at all.</summary>
+/// <summary>
+/// The security configuration of a benchmark cluster, which can have TLS for clients and between silos, access control,
+/// both or neither.
+/// </summary>
 internal sealed class ClusterSecurity : IDisposable
 {
     private readonly string? _folder;
@@ -13,18 +16,20 @@ internal sealed class ClusterSecurity : IDisposable
     private ClusterSecurity(string? folder, bool asksWhoCalls, int requestsPerSecond) =>
         (_folder, AsksWhoCalls, _requestsPerSecond) = (folder, asksWhoCalls, requestsPerSecond);
 
-    /// <summary>Everybody may do everything, and nothing is encrypted.</summary>
+    /// <summary>A configuration without authentication or encryption.</summary>
     public static ClusterSecurity None { get; } = new(folder: null, asksWhoCalls: false, requestsPerSecond: 0);
 
     public bool IsEncrypted => _folder is not null;
 
     public bool AsksWhoCalls { get; }
 
-    /// <summary>PEM, for clients; null: nothing is encrypted.</summary>
+    /// <summary>
+    /// The path of the CA certificate (PEM) for clients, or <see langword="null"/> if TLS is disabled.
+    /// </summary>
     public string? Authority => _folder is null ? null : Path.Combine(_folder, CertificatesCommand.Authority);
 
-    /// <summary>With certificates of its own, where there is TLS.</summary>
-    /// <param name="requestsPerSecond">The quota of each caller; 0: there is none.</param>
+    /// <summary>Creates a configuration, with new certificates if TLS is enabled.</summary>
+    /// <param name="requestsPerSecond">The quota per caller, or 0 for no quota.</param>
     public static async Task<ClusterSecurity> MakeAsync(bool isEncrypted, bool asksWhoCalls, int requestsPerSecond = 0)
     {
         string? folder = isEncrypted ? Directory.CreateTempSubdirectory("coordinator-certificates-").FullName : null;
@@ -41,7 +46,7 @@ internal sealed class ClusterSecurity : IDisposable
         return new HttpClient(handler);
     }
 
-    /// <summary>Of a silo's command line.</summary>
+    /// <summary>Returns the silo's command-line arguments for this configuration.</summary>
     public string[] OptionsOf(bool isOrleans) =>
     [
         .. AsksWhoCalls ? (string[])["--require-authentication", "true"] : [],

@@ -4,8 +4,8 @@ using Coordinator.Client;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// What nine tenants notice of a tenth that asks a hundred times its share: on a cluster without a quota, and on one with
-/// RequestsPerSecond. Each has calm and greedy times in turns, so that whatever else the machine does hurts all alike.
+/// Measures how nine tenants are affected by a tenth that sends 100 times its share, on clusters with and without the
+/// <c>RequestsPerSecond</c> quota. Calm and greedy periods alternate, so that background load affects them equally.
 /// </summary>
 internal static class FairnessBenchmark
 {
@@ -13,7 +13,7 @@ internal static class FairnessBenchmark
     private const int SharePerSecond = 20;
     private const int GreedyTimes = 100;
 
-    /// <summary>What the quota lets a tenant ask.</summary>
+    /// <summary>The request rate that the quota allows each tenant.</summary>
     private const int QuotaPerSecond = 2 * SharePerSecond;
 
     private const int Rounds = 8;
@@ -23,7 +23,7 @@ internal static class FairnessBenchmark
     {
         if (args is not ([] or ["--host", "orleans" or "cluster"]))
         {
-            Console.Error.WriteLine("fairness takes --host orleans or cluster.");
+            Console.Error.WriteLine("fairness accepts --host orleans or --host cluster.");
             return 2;
         }
         return await StopSignals.RunAsync(stopped => RunAsync(args is not [_, "cluster"], stopped));
@@ -36,7 +36,7 @@ internal static class FairnessBenchmark
         using ClusterSecurity limited = await ClusterSecurity.MakeAsync(isEncrypted: false, asksWhoCalls: true, QuotaPerSecond);
         await using SiloCluster without = await SiloCluster.StartAsync(isOrleans, free, stopped);
         await using SiloCluster with = await SiloCluster.StartAsync(isOrleans, limited, stopped);
-        Side[] sides = [await Side.OpenAsync("no quota", without, stopped), await Side.OpenAsync($"{QuotaPerSecond}/s for each", with, stopped)];
+        Side[] sides = [await Side.OpenAsync("no quota", without, stopped), await Side.OpenAsync($"{QuotaPerSecond}/s per tenant", with, stopped)];
         try
         {
             foreach (Side side in sides)
@@ -50,16 +50,15 @@ internal static class FairnessBenchmark
                 for (int turn = 0; turn < sides.Length; turn++)
                 {
                     int i = (round + turn) % sides.Length;
-                    // Who comes second finds the databases as the first one has left them.
+                    // Alternate the order, because the second run inherits the database state of the first.
                     bool isCalmFirst = round / sides.Length % 2 == 0;
                     Slices first = await sides[i].MeasureAsync(!isCalmFirst, stopped), second = await sides[i].MeasureAsync(isCalmFirst, stopped);
                     rounds[i].Add(isCalmFirst ? (first, second) : (second, first));
                 }
             }
             Console.WriteLine(
-                $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants that put {SharePerSecond} values a second each, beside one that puts as many, "
-                + $"or {GreedyTimes} times as many; medians of {Rounds} rounds");
-            Console.WriteLine($"{"",-18}{"calm: p50 ms",14}{"p99 ms",8} {"greedy: p50 ms",16}{"p99 ms",8} {"times: p50",11}{"p99",6} {"greedy one: served/s",21}{"refused/s",10}");
+                $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants with {SharePerSecond} puts per second each, and one tenant with the same rate or {GreedyTimes} times that rate; medians of {Rounds} rounds");
+            Console.WriteLine($"{"",-18}{"calm: p50 ms",14}{"p99 ms",8} {"greedy: p50 ms",16}{"p99 ms",8} {"ratio: p50",11}{"p99",6} {"greedy: served/s",21}{"rejected/s",11}");
             for (int i = 0; i < sides.Length; i++)
                 Console.WriteLine(Line(sides[i].Name, rounds[i]));
         }
@@ -79,7 +78,9 @@ internal static class FairnessBenchmark
             + $"{Median(one => one.Greedy.ServedPerSecond),21:F0}{Median(one => one.Greedy.RefusedPerSecond),10:F0}";
     }
 
-    /// <summary>What the nine have waited, and what became of the tenth's requests.</summary>
+    /// <summary>
+    /// The latency of the nine normal tenants, and the served and rejected request rates of the tenth.
+    /// </summary>
     private sealed record Slices(double P50Ms, double P99Ms, double ServedPerSecond, double RefusedPerSecond);
 
     private sealed class Side(string name, SiloCluster cluster, CoordinatorClient[] tenants, GreedyTenant greedy) : IAsyncDisposable

@@ -6,13 +6,14 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// Puts values at a pace of its own, whatever it is answered, over the silos' own protocol: the .NET client would wait after a refusal.
+/// Writes values at a fixed rate regardless of the responses. It uses the raw wire protocol, because the .NET client
+/// backs off after a rejection.
 /// </summary>
 internal sealed class GreedyTenant : IAsyncDisposable
 {
     private const int BurstsPerSecond = 50;
 
-    /// <summary>As many as a connection may have open.</summary>
+    /// <summary>The maximum number of pending requests that one connection allows.</summary>
     private const int OpenMax = 1000;
 
     private static readonly ByteString Value = ByteString.CopyFrom(new byte[100]);
@@ -49,7 +50,7 @@ internal sealed class GreedyTenant : IAsyncDisposable
             {
                 ErrorCode.Ok => true,
                 ErrorCode.Overloaded => false,
-                var error => throw new InvalidOperationException($"The greedy tenant was answered {error}: {answer.Command.Message}"),
+                var error => throw new InvalidOperationException($"The greedy tenant received error {error}: {answer.Command.Message}"),
             };
         }
     }

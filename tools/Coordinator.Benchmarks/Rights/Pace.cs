@@ -2,11 +2,17 @@ using System.Diagnostics;
 
 namespace Coordinator.Benchmarks.Rights;
 
-/// <summary>Begins operations at a steady pace, however long those before take: whoever waits for an answer first asks less when it matters.</summary>
+/// <summary>
+/// Starts operations at a fixed rate, regardless of how long earlier ones take. Waiting for each response would reduce
+/// the load exactly when the server is slow (coordinated omission).
+/// </summary>
 internal static class Pace
 {
-    /// <param name="offset">Where in the first interval it begins, 0 to 1: not all at once.</param>
-    /// <returns>How long each took, in milliseconds.</returns>
+    /// <summary>Runs operations until canceled.</summary>
+    /// <param name="offset">
+    /// The start offset within the first interval, from 0 to 1, which staggers the callers.
+    /// </param>
+    /// <returns>The latency of each operation in milliseconds.</returns>
     public static async Task<double[]> RunAsync(int perSecond, double offset, Func<Task> operation, CancellationToken ended)
     {
         long startedAt = Stopwatch.GetTimestamp();

@@ -3,8 +3,8 @@ using Coordinator.Benchmarks.Compare;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// What TLS and rights cost: two clusters that are alike but for these, side by side. They take turns second by second, so that
-/// whatever else the machine does hurts both.
+/// Measures the cost of TLS and access control with two otherwise identical clusters. The clusters alternate every
+/// second, so that background load affects them equally.
 /// </summary>
 internal static class RightsBenchmark
 {
@@ -12,8 +12,8 @@ internal static class RightsBenchmark
     private static readonly TimeSpan Slice = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Of both clusters at once: TLS and rights are more to compile while programs serve their first requests, and that would count as
-    /// their cost.
+    /// The warm-up time for both clusters. TLS and access control add code to JIT-compile, which would otherwise be
+    /// counted as their cost.
     /// </summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(60);
 
@@ -25,12 +25,12 @@ internal static class RightsBenchmark
     {
         if (!TryParse(args, out bool isOrleans, out bool isEncrypted, out bool asksWhoCalls))
         {
-            Console.Error.WriteLine("rights takes --host orleans or cluster, and --with tls, rights or both.");
+            Console.Error.WriteLine("rights accepts --host orleans or cluster, and --with tls, rights or both.");
             return 2;
         }
         if (!OperatingSystem.IsLinux())
         {
-            Console.Error.WriteLine("rights reads /proc, which only Linux has.");
+            Console.Error.WriteLine("rights requires Linux, because it reads /proc.");
             return 2;
         }
         return await StopSignals.RunAsync(stopped => RunAsync(isOrleans, isEncrypted, asksWhoCalls, stopped));

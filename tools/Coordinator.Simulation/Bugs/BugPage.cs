@@ -4,10 +4,11 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>
-/// Reads the bugs of a page. Each has a heading with its name, a line that says which rule it breaks, who notices it and at
-/// which seed, and its change as a diff; or, in the simulated storage, the name of its switch.
-/// </summary>
+/// <summary>Parses the planted bugs in a Markdown page.</summary>
+/// <remarks>
+/// Each bug has a heading with its name, and a line with the broken rule, the seed and the detecting invariant. It also
+/// has either a source diff or, for the simulated storage, the name of a switch.
+/// </remarks>
 internal static partial class BugPage
 {
     private const string Heading = "## ";
@@ -22,7 +23,7 @@ internal static partial class BugPage
             next = Array.FindIndex(lines, begin + 1, line => line.StartsWith(Heading, StringComparison.Ordinal));
             string[] entry = lines[(begin + 1)..(next < 0 ? lines.Length : next)];
             yield return ReadBug(lines[begin][Heading.Length..], entry)
-                ?? throw new FormatException($"{page}: it is not understood what \"{lines[begin]}\" is.");
+                ?? throw new FormatException($"{page}: the entry \"{lines[begin]}\" is not a valid bug description.");
         }
     }
 

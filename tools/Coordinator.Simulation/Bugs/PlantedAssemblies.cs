@@ -3,7 +3,10 @@ using System.Runtime.Loader;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>Assemblies with a bug, and those of the repository that depend on them, once more beside those that run. The others are compiled already.</summary>
+/// <summary>
+/// Loads the assemblies that contain a planted bug, and the repository's assemblies that depend on them, in a separate
+/// load context. Unaffected assemblies are shared with the default context.
+/// </summary>
 internal sealed class PlantedAssemblies : AssemblyLoadContext
 {
     private readonly Dictionary<string, byte[]> _changed;
@@ -12,7 +15,9 @@ internal sealed class PlantedAssemblies : AssemblyLoadContext
         : base(bug.Name) => _changed = bug.Changes.GroupBy(change => change.Project)
             .ToDictionary(project => Path.GetFileName(project.Key), project => ProjectCompiler.Compile(project.Key, project));
 
-    /// <summary>Of the bug that this program has, if it has one.</summary>
+    /// <summary>
+    /// Returns the name of the current load context, which is the bug's name if this code runs with a planted bug.
+    /// </summary>
     public static string? NameOfOwn() => GetLoadContext(typeof(PlantedAssemblies).Assembly)!.Name;
 
     public Type Its(Type type) => LoadFromAssemblyName(type.Assembly.GetName()).GetType(type.FullName!, throwOnError: true)!;

@@ -3,7 +3,10 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>A bug that a run can have, to prove that some invariant notices it. The pages beside this file describe them.</summary>
+/// <summary>
+/// A bug that can be planted in a run to prove that an invariant detects it. The Markdown pages in this folder define
+/// the bugs.
+/// </summary>
 internal sealed record PlantedBug
 {
     public static readonly PlantedBug None = new();
@@ -13,19 +16,25 @@ internal sealed record PlantedBug
     /// <summary>The rule that the bug breaks.</summary>
     public string Rule { get; init; } = "";
 
-    /// <summary>One of these invariants has to notice it: a violation of another one proves nothing.</summary>
+    /// <summary>
+    /// The invariants of which one must detect the bug. A violation of any other invariant does not count.
+    /// </summary>
     public IReadOnlyList<string> NoticedBy { get; init; } = [];
 
-    /// <summary>The seed that was last known to show it.</summary>
+    /// <summary>The last seed that was known to expose the bug.</summary>
     public ulong Seed { get; init; } = 1;
 
-    /// <summary>Lines of the source that are wrong in a program with this bug: see <see cref="PlantedProgram"/>.</summary>
+    /// <summary>The source changes that introduce the bug. See <see cref="PlantedProgram"/>.</summary>
     public IReadOnlyList<SourceChange> Changes { get; init; } = [];
 
-    /// <summary>For a bug of the simulated storage, which the comparison with PostgreSQL plants too.</summary>
+    /// <summary>
+    /// The switches for a bug in the simulated storage. The comparison with PostgreSQL plants these bugs too.
+    /// </summary>
     public StoragePlants Storage { get; init; } = StoragePlants.None;
 
-    /// <summary>Whoever planted it wants to know whether what clients saw would have been enough to notice it.</summary>
+    /// <summary>
+    /// Whether only the client histories are checked, to test whether they are sufficient to detect the bug.
+    /// </summary>
     public bool IsJudgedByHistoriesAlone { get; init; }
 
     public bool IsNoticedBy(InvariantViolation violation) => NoticedBy.Contains(violation.Invariant);

@@ -1,6 +1,6 @@
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>The bugs that the simulator must notice, from the pages in this folder.</summary>
+/// <summary>The bugs that the simulator must detect, loaded from the Markdown pages in this folder.</summary>
 internal static class PlantedBugs
 {
     private static readonly Lazy<IReadOnlyList<PlantedBug>> Read = new(() =>

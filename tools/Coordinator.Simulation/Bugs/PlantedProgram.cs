@@ -4,8 +4,9 @@ using Coordinator.Simulation.Running;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// This program with a bug: compiled and loaded once more, beside itself, if the bug is in its source. Then it has types of
-/// the repository anew, so only those of the base class library go in and out.
+/// The simulator with a planted bug. For a source change, the affected code is recompiled and loaded in a separate
+/// context. That context has its own copies of the repository's types, so only base class library types can cross the
+/// boundary.
 /// </summary>
 internal sealed class PlantedProgram
 {
@@ -18,10 +19,13 @@ internal sealed class PlantedProgram
         _assemblies = Is(bug) ? null : new PlantedAssemblies(bug);
     }
 
-    /// <exception cref="InvalidOperationException">The lines of the bug are no longer there, or it makes no program.</exception>
+    /// <summary>Creates the simulator with a bug.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The bug's source lines no longer exist, or the changed code does not compile.
+    /// </exception>
     public static PlantedProgram With(PlantedBug bug) => new(bug);
 
-    /// <summary>Whether the bug is in the source of this program, or in none.</summary>
+    /// <summary>Returns whether the running code already contains the bug, or the bug needs no source change.</summary>
     public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedAssemblies.NameOfOwn() == bug.Name;
 
     public int Run(string[] arguments, TextWriter output, TextWriter errors) => Its(CommandLine.Run)(arguments, output, errors);
@@ -30,7 +34,7 @@ internal sealed class PlantedProgram
     public (ulong? Seed, string Invariant) Hunt(long limit) =>
         Its(HuntHere)(_bug.Name, _bug.Seed, [.. _bug.NoticedBy], _bug.IsJudgedByHistoriesAlone, limit);
 
-    /// <summary>The static method in the program with the bug.</summary>
+    /// <summary>Returns the equivalent of a static method in the context that contains the bug.</summary>
     public T Its<T>(T method)
         where T : Delegate
     {

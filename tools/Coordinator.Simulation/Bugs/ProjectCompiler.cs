@@ -7,14 +7,17 @@ using Microsoft.CodeAnalysis.Text;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// Compiles a project once more, in memory and with some lines changed: with the arguments that the build has called the
-/// compiler with, so that nothing else differs.
+/// Recompiles a project in memory with some lines changed. It uses the compiler arguments from the build, so nothing
+/// else differs.
 /// </summary>
 internal static class ProjectCompiler
 {
     private static readonly ConcurrentDictionary<string, CSharpCompilation> Unchanged = new(StringComparer.Ordinal);
 
-    /// <exception cref="InvalidOperationException">A change finds its lines no longer, or makes no program.</exception>
+    /// <summary>Compiles a project with changes.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The lines of a change no longer exist, or the changed code does not compile.
+    /// </exception>
     public static byte[] Compile(string project, IEnumerable<SourceChange> changes)
     {
         CSharpCompilation compilation = Unchanged.GetOrAdd(project, Parse);
@@ -27,11 +30,11 @@ internal static class ProjectCompiler
         Diagnostic[] errors = [.. compilation.Emit(assembly).Diagnostics.Where(one => one.Severity == DiagnosticSeverity.Error)];
         return errors.Length == 0
             ? assembly.ToArray()
-            : throw new InvalidOperationException($"{project} with this change makes no program:\n{string.Join<Diagnostic>('\n', errors)}");
+            : throw new InvalidOperationException($"{project} does not compile with this change:\n{string.Join<Diagnostic>('\n', errors)}");
     }
 
-    /// <summary>The changed files.</summary>
-    /// <exception cref="InvalidOperationException">A change finds its lines no longer.</exception>
+    /// <summary>Returns the contents of the changed files.</summary>
+    /// <exception cref="InvalidOperationException">The lines of a change no longer exist.</exception>
     public static Dictionary<string, string> Change(IEnumerable<SourceChange> changes) => changes.GroupBy(change => change.File).ToDictionary(
         file => Path.GetFullPath(Sources.Path(file.Key)),
         file => string.Join('\n', file.Aggregate(File.ReadAllLines(Sources.Path(file.Key)), (lines, change) => change.ApplyTo(lines))));
@@ -42,7 +45,7 @@ internal static class ProjectCompiler
         CSharpCommandLineArguments arguments = CSharpCommandLineParser.Default.Parse(
             Sources.CompilerArguments(project), folder, sdkDirectory: null);
         IEnumerable<string> files = arguments.SourceFiles.Select(file => file.Path).Concat(Sources.Generated(project));
-        // What is wrong beside the rules of the language was judged by the build.
+        // Suppress warnings, because the regular build has already checked them.
         return CSharpCompilation.Create(
             arguments.CompilationName,
             files.Select(path => CSharpSyntaxTree.ParseText(

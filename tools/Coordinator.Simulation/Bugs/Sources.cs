@@ -2,19 +2,22 @@ using System.Reflection;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>Where the sources are that this program was built from, and what the build has noted of each project.</summary>
+/// <summary>
+/// Locates the sources from which the simulator was built, and the data that the build recorded for each project.
+/// </summary>
 internal static class Sources
 {
     private static readonly Assembly Own = typeof(Sources).Assembly;
 
-    /// <param name="file">From the top of the repository on.</param>
+    /// <summary>Returns the full path of a file.</summary>
+    /// <param name="file">The path relative to the repository root.</param>
     public static string Path(string file) => System.IO.Path.Combine(Noted("Repository"), file);
 
-    /// <summary>What the compiler was called with.</summary>
+    /// <summary>Returns the arguments with which the build called the compiler.</summary>
     public static string[] CompilerArguments(string project) => File.ReadAllLines(
         System.IO.Path.Combine(IntermediateFolder(project), "compiler-arguments.txt"));
 
-    /// <summary>What source generators have added to the project.</summary>
+    /// <summary>Returns the files that source generators added to a project.</summary>
     public static IEnumerable<string> Generated(string project)
     {
         string folder = System.IO.Path.Combine(IntermediateFolder(project), "generated");

@@ -3,8 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Something that a client asks for, and asks for again under the same request id until it is answered for good
-/// (rule 14).
+/// A client's request, which is retried with the same request ID until it has a final response (rule 14).
 /// </summary>
 internal sealed class ClientRequest
 {
@@ -18,28 +17,38 @@ internal sealed class ClientRequest
 
     public ClientSession? Session { get; init; }
 
-    /// <summary>Outside a session a command is proposed at most once: nobody repeats it (rule 15).</summary>
+    /// <summary>
+    /// Whether the request can be retried. A command without a session is proposed at most once (rule 15).
+    /// </summary>
     public bool IsRepeatable { get; init; } = true;
 
     public required SentTime FirstSent { get; init; }
 
-    /// <summary>What was known to be complete when a read was asked for: it may not answer with less.</summary>
+    /// <summary>
+    /// The highest index that was known to be complete when a read started. The response must not reflect an earlier
+    /// index.
+    /// </summary>
     public long FloorIndex { get; init; }
 
     public int Sends { get; set; }
 
-    /// <summary>A wait in the log may last: it isn't answered soon.</summary>
+    /// <summary>Whether the request may be waiting in a queue, so that no prompt response is expected.</summary>
     public bool IsQuiet { get; set; }
 
     public bool IsDone { get; set; }
 
-    /// <summary>A cancel that gives back is on its way: a grant heard now may be gone already.</summary>
+    /// <summary>
+    /// Whether a cancellation that releases the grant is in flight, in which case a grant received now may already be
+    /// gone.
+    /// </summary>
     public bool IsGivenBack { get; set; }
 
-    /// <summary>It was granted, which was heard while it was being given back: from then on it can only end.</summary>
+    /// <summary>Whether a grant was received during the cancellation. After that, the request can only end.</summary>
     public bool WasGranted { get; set; }
 
-    /// <summary>Called once, with the final answer; null: nobody will ever know.</summary>
+    /// <summary>
+    /// Called once with the final response, or with <see langword="null"/> if the outcome will never be known.
+    /// </summary>
     public Action<CommandAnswer?>? Commanded { get; init; }
 
     public Action<QueryAnswer>? Queried { get; init; }

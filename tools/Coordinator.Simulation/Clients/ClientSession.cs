@@ -3,8 +3,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client's view of its session. Invariant: past <see cref="DeadlineUs"/> on its own clock the client believes in
-/// nothing that the session holds, whatever it has or hasn't heard (rule 13).
+/// A client's view of its session. After <see cref="DeadlineUs"/> on its own clock, the client considers all of the
+/// session's grants lost, regardless of any messages (rule 13).
 /// </summary>
 internal sealed class ClientSession(long id, long ttlUs)
 {
@@ -17,12 +17,12 @@ internal sealed class ClientSession(long id, long ttlUs)
 
     public long TtlUs { get; } = ttlUs;
 
-    /// <summary>On the client's own clock.</summary>
+    /// <summary>The session's deadline on the client's clock.</summary>
     public long DeadlineUs { get; private set; } = long.MinValue;
 
     public bool IsOver { get; set; }
 
-    /// <summary>The client has told it to end.</summary>
+    /// <summary>Whether the client has requested to end the session.</summary>
     public bool IsClosing { get; set; }
 
     public List<HeldLock> Held { get; } = [];
@@ -31,7 +31,10 @@ internal sealed class ClientSession(long id, long ttlUs)
 
     public int OpenRequests => _openRequests.Count;
 
-    /// <summary>The group keeps the results of no more than so many, whichever of them were answered.</summary>
+    /// <summary>
+    /// The maximum number of results that the group can be storing for this session, including requests that are
+    /// already complete.
+    /// </summary>
     public long Window => _lastRequestId + 1 - AnsweredBelow;
 
     public long NextRequestId()
@@ -48,5 +51,5 @@ internal sealed class ClientSession(long id, long ttlUs)
     public bool IsAlive(NodeClock clock) => !IsOver && clock.NowUs < DeadlineUs;
 }
 
-/// <summary>A lock that a client believes to hold.</summary>
+/// <summary>A lock that a client believes it holds.</summary>
 internal sealed record HeldLock(string Name, long Token);

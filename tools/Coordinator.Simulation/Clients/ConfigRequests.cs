@@ -6,12 +6,13 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Draws what a client asks of the configuration, with its conditions and its past: what may be done to a key depends on its
-/// family (<see cref="KeyFamilies"/>). Invariant: it writes each value once only, so that a second execution shows.
+/// Generates a client's random configuration requests, including conditional writes and reads of past revisions. The
+/// allowed operations depend on the key's family (<see cref="KeyFamilies"/>). Every written value is unique, so a
+/// duplicate execution is detectable.
 /// </summary>
 internal sealed class ConfigRequests(World world, int client, Prng random)
 {
-    /// <summary>Of keys that were read or written, what was last seen of them: conditions are made of it.</summary>
+    /// <summary>The last observed entry of each key, from which conditions are built.</summary>
     private readonly Dictionary<string, ConfigEntry> _known = new(StringComparer.Ordinal);
 
     private long _seenRevision;
@@ -22,7 +23,7 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
     public PutConfig MakePut(string key, bool bind = false) =>
         new() { Key = key, Value = MakeValue(), ContentType = "text/plain", BindSession = bind };
 
-    /// <summary>A change that needs a session, so that it can be repeated.</summary>
+    /// <summary>Creates a write that needs a session so that it can be retried.</summary>
     public Command MakeChange()
     {
         int dice = random.Below(100);
@@ -37,7 +38,9 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
         };
     }
 
-    /// <summary>One compare for equality, and at most one operation a branch, all of one key.</summary>
+    /// <summary>
+    /// Creates a single-key transaction with one equality comparison and at most one operation per branch.
+    /// </summary>
     private Transaction MakeTransactionOfOne(string key)
     {
         ConfigEntry? known = _known.GetValueOrDefault(key);
@@ -55,26 +58,31 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
         return transaction;
     }
 
-    /// <param name="mayBind">There is a session that keys can end with.</param>
+    /// <summary>Creates a transaction over several keys.</summary>
+    /// <param name="mayBind">Whether a session is available to which keys can be bound.</param>
     public Transaction MakeTransactionOfSeveral(bool mayBind)
     {
         var transaction = new Transaction();
         transaction.Then.Add(AnyBranch(mayBind));
         transaction.Else.Add(AnyBranch(mayBind));
-        // One that neither compares nor does anything is refused.
+        // A transaction without comparisons or operations would be rejected.
         int compares = (int)random.Between(transaction.Then.Count > 0 ? 0 : 1, 3);
         for (int i = 0; i < compares; i++)
             transaction.Compares.Add(AnyCompare(AnySharedKey()));
         return transaction;
     }
 
-    /// <returns>Of the past: the revision may be known from elsewhere than an answer, without the index that it was seen at.</returns>
+    /// <summary>Creates a read.</summary>
+    /// <returns>
+    /// The query, and whether it reads a past revision. A client can know such a revision without knowing the log index
+    /// at which it was seen.
+    /// </returns>
     public (Query Query, bool IsOfPast) MakeRead()
     {
         int dice = random.Below(10);
         bool isOfThePast = dice < 7;
         long revision = isOfThePast ? AnyRevision() : 0;
-        // Only the group can say that there is no such revision yet: who asks one replica would wait for it.
+        // Only the group can determine that a revision is in the future. A serializable read would wait for it instead.
         bool isOfTheFuture = dice == 7;
         if (isOfTheFuture)
             revision = _seenRevision + random.Between(1, 200);
@@ -153,7 +161,9 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
         };
     }
 
-    /// <summary>Each key once, as the rules want it; or all of them, by their prefix.</summary>
+    /// <summary>
+    /// Creates a branch that either uses each key at most once, as validation requires, or deletes all keys by prefix.
+    /// </summary>
     private List<ConfigOperation> AnyBranch(bool mayBind)
     {
         if (random.Chance(0.05))

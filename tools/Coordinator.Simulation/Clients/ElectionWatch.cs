@@ -4,15 +4,17 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>A program's watch of an election.</summary>
+/// <summary>An application's election watch.</summary>
 internal sealed class ElectionWatch(SimulatedClient client, string election, long floorIndex, Prng random)
     : LibraryWatch(client, new ElectionStream(election), random)
 {
     public string Election { get; } = election;
 
-    /// <summary>What was known to be complete when it began, and since then the entry that made what it was told last.</summary>
+    /// <summary>
+    /// The index that was known to be complete when the watch began, and later the index of the last reported change.
+    /// </summary>
     public long SeenIndex { get; set; } = floorIndex;
 
-    /// <summary>Null: it has not been told yet.</summary>
+    /// <summary>The last reported state, or <see langword="null"/> if none has been reported.</summary>
     public ElectionState? Told { get; set; }
 }

@@ -6,13 +6,16 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Somebody whose rights come and go, and who asks for the same things whether it may or not: configuration, watches, a session with
-/// locks, leases. Invariant: all names are its and the other guests' alone. Some requests are made again later, as a client does that
-/// has heard no answer (rule 14). What it is told is judged at the replicas.
+/// A client whose permissions change over time. It uses configuration, watches, a session with locks, and leases,
+/// whether or not it is allowed to.
 /// </summary>
+/// <remarks>
+/// Only guests use these names. Some requests are repeated later, as by a client that missed the response (rule 14).
+/// The responses are checked at the replicas.
+/// </remarks>
 internal sealed class Guest(World world, Identity identity, Prng random)
 {
-    /// <summary>What rights are given for; all names begin with the first.</summary>
+    /// <summary>The prefixes for which permissions are granted. All names start with the first one.</summary>
     public static readonly string[] Prefixes = ["guest/", "guest/0/", "guest/1/", "guest/1/0"];
 
     private const long PauseUs = 150_000;
@@ -27,7 +30,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     private int _asks;
     private bool _hasLeft;
 
-    /// <summary>0: it has none, as far as it knows.</summary>
+    /// <summary>The session ID, or 0 if the guest believes that it has no session.</summary>
     public long SessionId { get; private set; }
 
     public void Come()
@@ -36,7 +39,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         Watch();
     }
 
-    /// <summary>Without a word: what it has ends by itself.</summary>
+    /// <summary>Stops without releasing anything. The guest's session and lease expire.</summary>
     public void Leave() => _hasLeft = true;
 
     private string AnyName() => $"{Prefixes[0]}{random.Below(2)}/{random.Below(2)}";
@@ -45,7 +48,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     {
         if (_hasLeft)
             return;
-        // Before the first policy it would be as all others are.
+        // Before the first policy, a guest would be no different from the other clients.
         if (world.Invariants.Rights.HasPolicy)
             Act();
         ActLater();
@@ -117,7 +120,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     private PutConfig MakePut(bool isBound) => new()
     {
         Key = AnyName(),
-        // Every value is written once only: a second execution would show.
+        // Every value is unique, so a duplicate execution is detectable.
         Value = ByteString.CopyFromUtf8($"{identity.Name}.{++_lastValue}"),
         BindSession = isBound,
     };
@@ -125,7 +128,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     private void AskInSession(Command command)
     {
         command.SessionId = SessionId;
-        // In another one's session it would use up that one's ids.
+        // Send no request ID in another guest's session, because that would consume the other guest's IDs.
         if (random.Chance(0.1) && world.Access!.AnySession(random) is not 0 and var session && session != SessionId)
         {
             command.SessionId = session;
@@ -176,7 +179,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         AnyProcess()?.Submit(command, (_, answer) => answered?.Invoke(answer));
     }
 
-    /// <summary>One page after the other, from any replica; of keys, or of what a session holds.</summary>
+    /// <summary>Requests watch pages in a loop from any replica, for either keys or a session's grants.</summary>
     private void Watch()
     {
         if (_hasLeft)

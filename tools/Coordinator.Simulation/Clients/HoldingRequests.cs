@@ -4,7 +4,10 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>Draws which holdings a client asks about, and what it does to those of others: on the names that are held in every way.</summary>
+/// <summary>
+/// Chooses the random resources that a client queries, and its interventions in other clients' grants. It uses the
+/// names that are acquired in all modes.
+/// </summary>
 internal sealed class HoldingRequests(World world, int client, Prng random)
 {
     public string Numbered(string prefix) => $"{prefix}/{random.Below(1 + (world.Scenario.Names / 2))}";
@@ -17,7 +20,7 @@ internal sealed class HoldingRequests(World world, int client, Prng random)
         _ => new GetLock { Kind = HoldingKind.Lease, Name = Numbered("lease") },
     };
 
-    /// <summary>Takes it from whoever has it, or asks him for it.</summary>
+    /// <summary>Creates a command that forces or requests the release of a resource.</summary>
     public Command MakeIntervention()
     {
         GetLock target = Any();
@@ -26,7 +29,7 @@ internal sealed class HoldingRequests(World world, int client, Prng random)
             : new Command { RequestRelease = new RequestRelease { Kind = target.Kind, Name = target.Name, Reason = $"c{client}" } };
     }
 
-    /// <summary>A client knows the others by what it has read of the line.</summary>
+    /// <summary>Picks a candidate from an election's queue, as a client could after reading that queue.</summary>
     public long AnyCandidate(string election)
     {
         List<Invariants.ObservedClaim> line = world.Invariants.Ledger.View(HoldingKind.Election, election).Waiting;

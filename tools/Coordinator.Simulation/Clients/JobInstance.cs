@@ -6,11 +6,14 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// An instance of a program with jobs in its code. It goes by its own wall clock and by what the cluster tells it, which may be old: so it asks for
-/// runs too early, too late, and those of others. Invariant: one request at a time, which is made again until it is answered.
+/// An application instance that defines jobs. It relies on its own wall clock and on possibly stale cluster data, so it
+/// requests runs too early, too late or after another instance started them. It sends one request at a time and retries
+/// it until it has a response.
 /// </summary>
-/// <param name="periodMs">Its schedule: each job is due whenever the time of day is a multiple of that.</param>
-/// <param name="clockErrorMs">Of its wall clock.</param>
+/// <param name="periodMs">
+/// The schedule. Each job is due whenever the wall-clock time is a multiple of this period.
+/// </param>
+/// <param name="clockErrorMs">The offset of the instance's wall clock.</param>
 internal sealed class JobInstance(World world, long periodMs, long clockErrorMs, Prng random)
 {
     public static readonly string[] Jobs = ["job-a", "job-b"];
@@ -39,10 +42,10 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
         Watch();
     }
 
-    /// <summary>Ends its session, and with it what it runs.</summary>
+    /// <summary>Ends the instance's session, which also ends its runs.</summary>
     public void Leave() => _isLeaving = true;
 
-    /// <summary>Without a word.</summary>
+    /// <summary>Stops the instance without notifying the cluster.</summary>
     public void Die() => _hasLeft = true;
 
     private void ActLater() => world.Events.After(random.Between(20_000, 300_000), () =>
@@ -108,7 +111,7 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
 
     private void Start(string job, JobInfo info)
     {
-        // Replaced, and nobody of the present schedule is there any more.
+        // This instance's schedule was replaced, but the current schedule has no followers, so register it again.
         if (info.Schedule != Schedule && !info.Followed)
             _versions.Remove(job);
         long dueMs = NowMs / periodMs * periodMs;
@@ -178,7 +181,7 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
     private static bool IsUndecided(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown
         or ErrorCode.Overloaded or ErrorCode.Stopping or ErrorCode.Quarantined or ErrorCode.StorageUnavailable;
 
-    /// <summary>One page after the other, from any replica.</summary>
+    /// <summary>Requests watch pages in a loop from any replica.</summary>
     private void Watch()
     {
         if (_hasLeft)

@@ -1,21 +1,28 @@
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>Which keys clients do what to. Invariant: what is changed under one prefix is changed under no other.</summary>
+/// <summary>
+/// The key prefixes, each of which is used for specific kinds of operations. A command changes keys under only one
+/// prefix.
+/// </summary>
 internal static class KeyFamilies
 {
-    /// <summary>Changed one at a time; no command depends on their values, so that an altered one changes no result.</summary>
+    /// <summary>
+    /// Keys that are changed individually. No command depends on their values, so a corrupted value changes no result.
+    /// </summary>
     public const string Plain = "key/";
 
-    /// <summary>Changed one at a time too, by transactions among others.</summary>
+    /// <summary>Keys that are changed individually, including by transactions.</summary>
     public const string Transacted = "one/";
 
-    /// <summary>Changed by several at once, by roll-backs, and by the ends of sessions.</summary>
+    /// <summary>Keys that are changed several at a time, by rollbacks and by the end of a session.</summary>
     public const string Shared = "cfg/";
 
-    /// <summary>Changed by releases, which give a key its former value again when they are dropped, and by plain puts.</summary>
+    /// <summary>
+    /// Keys that are changed by plain puts and by rollouts. Dropping a rollout restores a key's previous value.
+    /// </summary>
     public const string Settings = "app/";
 
-    /// <summary>Its history can be judged by itself.</summary>
+    /// <summary>Returns whether a key's history can be checked independently of other keys.</summary>
     public static bool IsChangedAlone(string key) =>
         key.StartsWith(Plain, StringComparison.Ordinal) || key.StartsWith(Transacted, StringComparison.Ordinal);
 }

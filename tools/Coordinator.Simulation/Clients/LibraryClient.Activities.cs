@@ -4,13 +4,15 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>What the program does with the library.</summary>
+/// <summary>The application's random use of the client library.</summary>
 internal sealed partial class LibraryClient
 {
     private readonly ConfigRequests _config = new(world, number, random.Fork());
     private int _running;
 
-    /// <summary>Given back, a holding that the library has kept may be handed out again.</summary>
+    /// <summary>
+    /// The grants that the application has held. The library can return a cached lock again after its release.
+    /// </summary>
     private readonly HashSet<Holding> _wasHeld = [];
 
     private string AnyName() => $"lock/{random.Below(world.Scenario.Names)}";
@@ -60,7 +62,7 @@ internal sealed partial class LibraryClient
             if (completion is Completion.Acquired acquired)
                 Hold(machine, acquired.Holding);
         });
-        // The caller may stop waiting at any time; one who would wait for ever does so some time.
+        // A caller can cancel at any time, and a caller without a timeout always cancels eventually.
         if (!acquire.IsBounded || random.Chance(0.1))
             world.Events.After(random.Between(50, 5_000) * 1_000, () => WhenAwake(() => OfLink(machine, m => m.Cancel(acquire, Now))));
     }
@@ -68,13 +70,13 @@ internal sealed partial class LibraryClient
     private void Hold(ClientMachine machine, Holding holding)
     {
         if (!_held.TryGetValue(holding.Session, out List<Holding>? held))
-            throw new InvariantViolation("mutual exclusion for clients", $"client {Number} is granted {holding.Name} in session {holding.Session.Id}, which it has lost");
+            throw new InvariantViolation("mutual exclusion for clients", $"client {Number} was granted {holding.Name} in session {holding.Session.Id}, which it has already lost");
         held.Add(holding);
         Invariants.HoldingTaken(this, holding);
         world.Trace.Add($"client {Number}: holds {holding.Name} with token {holding.Token}");
         if (!_wasHeld.Add(holding))
         {
-            // Kept after its release: the token is the same.
+            // The lock was cached after its release, so the token is unchanged.
             world.Happenings.Count(Happening.KeptLockTakenAgain);
             Invariants.BelievesStill(holding.Name, this, holding.Token);
         }
@@ -86,7 +88,7 @@ internal sealed partial class LibraryClient
         long holdUs = random.Chance(0.1) ? random.Between(1, 20) * 1_000_000 : random.Skewed(1_000, 2_000_000);
         world.Events.After(holdUs, () => WhenAwake(() =>
         {
-            // Whoever gives back has stopped believing.
+            // The client stops relying on a lock before it releases it.
             StopBelieving(holding);
             if (machine == _machine && !_isDraining)
                 Submit(new ReleaseOperation(holding), _ => { });

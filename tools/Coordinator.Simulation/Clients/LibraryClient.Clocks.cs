@@ -4,19 +4,21 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// The machine below the program: it sleeps, or its wall clock is set. One that is ever set back never sleeps: both at once
-/// would hide the sleep, and no rule claims to notice it.
+/// Simulates the client's machine, which can sleep or have its wall clock adjusted. A machine whose clock is set back
+/// never sleeps, because both together would hide the sleep and no rule promises to detect that.
 /// </summary>
 internal sealed partial class LibraryClient
 {
     private readonly List<Action> _onWaking = [];
 
-    // Only the wall clock says that they are over.
+    // The sessions that have expired only according to the wall clock.
     private readonly HashSet<Session> _doubted = [];
     private bool _isAsleep;
     private long _wallOffsetUs = 1_000_000_000;
 
-    /// <summary>Its machine sleeps now and then; the others' wall clocks are set back.</summary>
+    /// <summary>
+    /// Whether this client's machine sleeps occasionally. The other clients' wall clocks are set back instead.
+    /// </summary>
     public bool Sleeps => Number % 2 == 0;
 
     private ClientInstant Now => new(TimeSpan.FromMicroseconds(Clock.NowUs), TimeSpan.FromMicroseconds(WallUs));
@@ -25,11 +27,14 @@ internal sealed partial class LibraryClient
 
     public void StepWallClock(long us)
     {
-        world.Trace.Add($"client {Number}: wall clock set by {us}");
+        world.Trace.Add($"client {Number}: wall clock adjusted by {us}");
         _wallOffsetUs += us;
     }
 
-    /// <summary>False: it doesn't, or does already.</summary>
+    /// <summary>
+    /// Puts the machine to sleep. Returns <see langword="false"/> if it never sleeps, is already asleep or is shutting
+    /// down.
+    /// </summary>
     public bool TrySleep()
     {
         if (!Sleeps || _isAsleep || _isDraining)
@@ -37,13 +42,16 @@ internal sealed partial class LibraryClient
         world.Trace.Add($"client {Number}: falls asleep");
         _isAsleep = true;
         Clock.Suspend();
-        // Who sleeps acts on nothing that it believes.
+        // A sleeping client does not use any of its locks.
         foreach (Holding holding in _held.Values.SelectMany(held => held))
             Invariants.StoppedBelieving(holding.Name, this);
         return true;
     }
 
-    /// <summary>The library looks at its clocks before anybody can ask it: then what it believes counts again.</summary>
+    /// <summary>
+    /// Wakes the machine. The library checks its clocks before the application can query it, after which the client's
+    /// view of its locks counts again.
+    /// </summary>
     public void Wake()
     {
         if (!_isAsleep)
@@ -69,7 +77,10 @@ internal sealed partial class LibraryClient
             action();
     }
 
-    /// <summary>What a program that asks is told; in doubt it has to wait for the cluster's word.</summary>
+    /// <summary>
+    /// Returns whether the library reports a session as alive. If the session is in doubt, the application must wait
+    /// for the cluster's confirmation.
+    /// </summary>
     private bool IsCertain(Session session) => session.IsAlive && session.Lifetime!.Remaining(Now) > TimeSpan.Zero;
 
     private void BelieveStill(Session session)

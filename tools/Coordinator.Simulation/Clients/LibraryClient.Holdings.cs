@@ -5,17 +5,17 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// The other kinds of holdings, on the names of the plain clients'. What the log makes of them is judged, not what the
-/// program believes: readers share what the judges of beliefs know only as exclusive.
+/// Uses the other kinds of grants, on the same names as the plain clients. These are checked against the log instead of
+/// the application's view, because the checks of that view support only exclusive locks.
 /// </summary>
 internal sealed partial class LibraryClient
 {
     private readonly HoldingRequests _holdings = new(world, number, random.Fork());
 
-    /// <summary>Those whose handles the program has.</summary>
+    /// <summary>The leases for which the application has a handle.</summary>
     private readonly List<Lease> _leases = [];
 
-    /// <summary>The leases that nothing says may be over.</summary>
+    /// <summary>The leases that the client still considers valid.</summary>
     public IEnumerable<Lease> BelievedLeases => _isAsleep ? [] : _leases.Where(lease => lease.Lifetime.Remaining(Now) > TimeSpan.Zero);
 
     private string Numbered(string prefix) => _holdings.Numbered(prefix);
@@ -29,7 +29,7 @@ internal sealed partial class LibraryClient
         }
         AcquireRequest request = MakeRequest();
         AcquireOther(request);
-        // Several tasks of the program read at once, each for a time of its own.
+        // Several tasks of the application read concurrently, each with its own maximum hold time.
         for (int readers = request is { IsShared: true, IsUpgradeable: false } ? random.Below(4) : 0; readers > 0; readers--)
         {
             AcquireRequest another = request with { MaxHold = AnyMaxHold(0.5) };
@@ -106,7 +106,7 @@ internal sealed partial class LibraryClient
         {
             Submit(new HoldingOperation(holding, change), completion =>
             {
-                // Who stops waiting for a hand-over resigns, whatever has become of it.
+                // A leader that stops waiting for a handover resigns, regardless of the handover's outcome.
                 if (change.HandOver is not null && completion is not (Completion.Answered or Completion.Refused))
                     _resigned.Add(holding);
             });
@@ -137,7 +137,10 @@ internal sealed partial class LibraryClient
                 Submit(new ReleaseOperation(holding), _ => { });
         }));
 
-    /// <summary>Short ones beside all that the program does else: an answer that comes late is the last that it hears of them.</summary>
+    /// <summary>
+    /// Acquires short leases in addition to the other work. A late renewal response is the last message that the client
+    /// receives about them.
+    /// </summary>
     private void ScheduleShortLeases() => world.Events.After(random.Between(1, 4 * world.Scenario.ClientPauseUs), () =>
     {
         if (!_isResting && !_isDraining && !_isAsleep)
@@ -145,7 +148,7 @@ internal sealed partial class LibraryClient
         ScheduleShortLeases();
     });
 
-    /// <param name="runsOut">It is renewed once, and not given back.</param>
+    /// <param name="runsOut">Whether the lease is renewed once and then left to expire.</param>
     private void AcquireLease(string name, TimeSpan ttlMax, bool runsOut)
     {
         var acquire = new AcquireLease
@@ -175,7 +178,7 @@ internal sealed partial class LibraryClient
         });
     }
 
-    /// <summary>The program does it itself, in time or not.</summary>
+    /// <summary>Renews a lease manually, possibly too late.</summary>
     private void RenewLater(ClientMachine machine, Lease lease, bool isLast = false) =>
         world.Events.After(random.Between(100, (long)lease.Ttl.TotalMicroseconds), () => WhenAwake(() =>
         {

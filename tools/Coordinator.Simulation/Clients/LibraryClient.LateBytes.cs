@@ -4,7 +4,10 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>Requests that the program gives up while a proxy delays them, and that arrive after the connection has closed.</summary>
+/// <summary>
+/// Simulates requests that the application cancels while a proxy delays them, and that arrive after the connection has
+/// closed.
+/// </summary>
 internal sealed partial class LibraryClient
 {
     /// <summary>The commands whose callers have stopped waiting since the last confirmed request began, oldest first.</summary>
@@ -12,8 +15,8 @@ internal sealed partial class LibraryClient
 
     private bool IsActive => !_isResting && !_isDraining && !_isAsleep;
 
-    /// <summary>Writes over a delayed connection, gives the write up, and writes again.</summary>
-    /// <returns>False if the client is not connected.</returns>
+    /// <summary>Writes over a delayed connection, cancels the write, and writes again.</summary>
+    /// <returns><see langword="false"/> if the client is not connected.</returns>
     public bool TryGiveUpDelayedWrite(Prng fault)
     {
         if (!IsActive || _connection is null)
@@ -64,7 +67,7 @@ internal sealed partial class LibraryClient
         if (completion is not Completion.Acquired { Holding: var holding })
             return;
         Invariants.HoldingTaken(this, holding);
-        // Not from within the machine's effects, which are still being executed.
+        // Defer the call, because the machine's effects are still being executed.
         Later(1, () => use(holding));
     });
 

@@ -3,7 +3,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>A wait that lasts as long as the session, as a standby candidate's does, and many requests behind it.</summary>
+/// <summary>
+/// Simulates a wait that lasts as long as the session, like a standby candidate's, followed by many other requests.
+/// </summary>
 internal sealed partial class LibraryClient
 {
     /// <summary>The prefix of the re-entrant locks that only one client uses.</summary>

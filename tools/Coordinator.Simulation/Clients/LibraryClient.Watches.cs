@@ -4,7 +4,9 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>What the program watches: some configuration and an election, now and then others.</summary>
+/// <summary>
+/// Manages the application's watches on configuration keys and an election, which it occasionally replaces.
+/// </summary>
 internal sealed partial class LibraryClient
 {
     private readonly Prng _watching = random.Fork();
@@ -13,10 +15,12 @@ internal sealed partial class LibraryClient
 
     public IReadOnlyList<LibraryWatch> Watches => _watches;
 
-    /// <summary>What it has, as it knows it: in the sessions that it believes in.</summary>
+    /// <summary>The grants in the sessions that the client considers alive.</summary>
     public IEnumerable<Holding> Holdings => _held.Keys.Where(session => session.IsAlive).SelectMany(session => session.Holdings);
 
-    /// <summary>The program has its handle, and nothing says that it may be over.</summary>
+    /// <summary>
+    /// Returns whether the application has a grant's handle and has no indication that the grant may have ended.
+    /// </summary>
     public bool Believes(Holding holding) => !_isAsleep && holding.Unmeasured is null && IsCertain(holding.Session)
         && (holding.Lifetime is not { } lifetime || lifetime.Remaining(Now) > TimeSpan.Zero);
 
@@ -101,7 +105,9 @@ internal sealed partial class LibraryClient
             BeginAnother(watch);
     }
 
-    /// <summary>The program has seen enough; later it goes on where it was, or begins with what is now.</summary>
+    /// <summary>
+    /// Cancels a watch and starts another, which either resumes at the same position or starts at the current state.
+    /// </summary>
     private void BeginAnother(LibraryWatch watch)
     {
         Run(machine => machine.Cancel(watch.Stream, Now));
@@ -122,7 +128,10 @@ internal sealed partial class LibraryClient
         Begin(MakeConfigWatch(_watching.Chance(0.5) ? 0 : ended.CompactedRevision + 1));
     }
 
-    /// <summary>From the wire: where a watch from now begins, unless the library has left that connection.</summary>
+    /// <summary>
+    /// Records the start revision of a watch from "now" as seen on the wire, unless the library has abandoned that
+    /// connection.
+    /// </summary>
     private void NoteBeginning(ClientFrame asked, WatchPage page)
     {
         world.Trace.Add($"client {Number}: page of watch {asked.CorrelationId} at {page.Position?.Index}: {page.Events.Count} changes up to {page.NextRevision}, {page.Election} {page.Session} {page.Error}");

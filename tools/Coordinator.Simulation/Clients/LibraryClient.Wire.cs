@@ -3,12 +3,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>What goes over the library's connections, seen by the invariants on the way.</summary>
+/// <summary>Passes the library's frames to the connection and reports them to the invariants.</summary>
 internal sealed partial class LibraryClient
 {
     private readonly Dictionary<long, Asked> _asked = [];
 
-    /// <summary>Real time of what was sent, by the client's own clock: a session's lifetime names the latter alone.</summary>
+    /// <summary>
+    /// Maps each send time on the client's clock to real time, because a session's lifetime contains only the client's
+    /// time.
+    /// </summary>
     private readonly Dictionary<TimeSpan, long> _sentAtUs = [];
     private readonly Dictionary<Session, List<Holding>> _held = [];
 
@@ -33,7 +36,8 @@ internal sealed partial class LibraryClient
                 bool isRepeat = _asked.TryGetValue(frame.CorrelationId, out Asked before) && IsSameRequest(before.Frame.Command, frame.Command);
                 if (isRepeat)
                     world.Happenings.Count(Engine.Happening.RequestRepeated);
-                // A repeat may confirm more answers than the first sending, which stands for the request.
+                // A retry can acknowledge more responses than the first attempt. The first attempt represents the
+                // request.
                 ClientFrame first = isRepeat ? before.Frame : frame;
                 _asked[frame.CorrelationId] = new Asked(first, 0, isRepeat);
                 Invariants.CommandSent(this, first.Command);
@@ -42,7 +46,8 @@ internal sealed partial class LibraryClient
                 _asked[frame.CorrelationId] = new Asked(frame, 0, false);
                 break;
             case ClientFrame.BodyOneofCase.Query:
-                // What was known when it was first asked is what it must show; a repeat may be answered by either.
+                // A read must reflect what was known at its first attempt, because the response can belong to any
+                // attempt.
                 if (_asked.TryAdd(frame.CorrelationId, new Asked(frame, frame.Query.Serializable ? 0 : Invariants.KnownIndex, false)))
                     Invariants.QuerySent(this, frame.Query);
                 break;
@@ -87,7 +92,7 @@ internal sealed partial class LibraryClient
             Invariants.CommandAnswered(this, command, answer);
         if (answer.Result.Error != ErrorCode.SessionNotFound)
             return;
-        // The library counts on this, and writes again in its next session.
+        // The library relies on this, and repeats the write in its next session.
         if (!asked.IsRepeat)
             Invariants.CommandNeverExecuted(command);
         Invariants.SessionGone(command.SessionId);
@@ -102,10 +107,10 @@ internal sealed partial class LibraryClient
         _held.TryAdd(session, []);
         ClientMachine? machine = _machine;
         if (!_sentAtUs.TryGetValue(lifetime.Start.Monotonic, out long sentUs))
-            throw new Engine.InvariantViolation("the client's deadline comes first", $"client {Number}: session {session.Id} lives from {lifetime.Start}, when nothing was sent");
+            throw new Engine.InvariantViolation("the client's deadline comes first", $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
         Invariants.SessionAnswered(
             new SessionBelief(session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
-        // An answer to what was sent before the machine slept settles nothing.
+        // A response to a request from before the sleep does not resolve the doubt.
         if (IsCertain(session) && _doubted.Remove(session))
             BelieveStill(session);
     }
@@ -121,7 +126,10 @@ internal sealed partial class LibraryClient
             Invariants.StoppedBelieving(holding.Name, this);
     }
 
-    /// <param name="IsRepeat">It has been sent before: an answer may be to the earlier sending.</param>
+    /// <summary>A sent request.</summary>
+    /// <param name="IsRepeat">
+    /// Whether it was sent before, in which case a response can belong to an earlier attempt.
+    /// </param>
     private readonly record struct Asked(ClientFrame Frame, long FloorIndex, bool IsRepeat);
 
     private void ForgetBeliefs()

@@ -6,8 +6,8 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A program that uses the client library: the library's own machine, with connections, clocks and timers of the
-/// simulation. What it does is in the other files; this one executes the machine's effects.
+/// An application that runs the client library's real state machine with simulated connections, clocks and timers. This
+/// part executes the machine's effects, and the other parts generate the workload.
 /// </summary>
 internal sealed partial class LibraryClient(World world, int number, NodeClock clock, Prng random)
     : SimulatedClient(number, clock)
@@ -42,7 +42,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         if (_isDraining || _isAsleep)
             return;
         world.Happenings.Count(Happening.ClientVanished);
-        world.Trace.Add($"client {Number}: vanishes");
+        world.Trace.Add($"client {Number}: crashes");
         ForgetBeliefs();
         _stream?.Break();
         Restart();
@@ -83,7 +83,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         if (_machine is not { } machine || _isStopped)
             return;
         input(machine);
-        // An effect may lead to another input, whose effects come after these.
+        // An effect can cause another input, whose effects follow these.
         ClientEffect[] effects = [.. machine.TakeEffects()];
         foreach (ClientEffect effect in effects)
         {

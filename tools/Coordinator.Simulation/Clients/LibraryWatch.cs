@@ -4,8 +4,7 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A stream of the library and its consumer, who takes what has arrived one after the other, at a pace of his own.
-/// Invariant: what is taken was delivered to him, in order.
+/// A library stream and its consumer, which takes the items one at a time at its own pace and in delivery order.
 /// </summary>
 internal abstract class LibraryWatch(SimulatedClient client, StreamOperation stream, Prng random)
 {
@@ -16,15 +15,16 @@ internal abstract class LibraryWatch(SimulatedClient client, StreamOperation str
 
     public StreamOperation Stream { get; } = stream;
 
-    /// <summary>From now on he is quick, whatever he was before.</summary>
+    /// <summary>Whether the consumer now takes items without delay.</summary>
     public bool IsQuick { get; set; }
 
     public bool IsOver { get; set; }
 
-    /// <summary>Until he takes the next one, if there is one.</summary>
+    /// <summary>The delay before the consumer takes the next item.</summary>
     public long PauseUs => IsQuick ? 1 : random.Between(1, 2 * _paceUs);
 
-    /// <returns>Whether he has to be woken.</returns>
+    /// <summary>Queues an item.</summary>
+    /// <returns>Whether the consumer must be woken.</returns>
     public bool Arrived(StreamItem item)
     {
         _arrived.Enqueue(item);
@@ -33,13 +33,14 @@ internal abstract class LibraryWatch(SimulatedClient client, StreamOperation str
 
     public StreamItem First => _arrived.Peek();
 
-    /// <returns>Whether there is more.</returns>
+    /// <summary>Removes the first item.</summary>
+    /// <returns>Whether more items are queued.</returns>
     public bool Taken()
     {
         _arrived.Dequeue();
         return _arrived.Count > 0;
     }
 
-    /// <summary>Loses what has come last, as a channel does that is full.</summary>
+    /// <summary>Whether the queue is full, in which case a bounded channel would drop the newest item.</summary>
     public bool IsFull => _arrived.Count >= 4;
 }

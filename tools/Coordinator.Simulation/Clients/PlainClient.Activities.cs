@@ -51,7 +51,8 @@ internal sealed partial class PlainClient
         AskInSession(session, new Command { AcquireLock = acquire }, acquired);
         ClientRequest request = _open[^1];
         request.IsQuiet = waitUs != 0;
-        // At the wait's end in real time it ends in the log as well (rule 16); an unbounded one when the caller gives up.
+        // Cancel the wait in the log when it times out in real time (rule 16). An unbounded wait is canceled after a
+        // random time.
         if (waitUs != 0)
         {
             long patienceUs = waitUs > 0 ? waitUs : random.Between(100, 5_000) * 1_000;
@@ -69,8 +70,11 @@ internal sealed partial class PlainClient
         AskInSession(session, new Command { CancelWait = cancel }, answer => Cancelled(session, acquire, wasGranted, answer));
     }
 
-    /// <summary>Cancelled, or granted first: only then does the caller hear of it (rule 16).</summary>
-    /// <param name="wasGranted">Before the cancel was sent.</param>
+    /// <summary>
+    /// Handles a cancellation's response. The caller gets a result only after the log reports the acquire as canceled
+    /// or granted (rule 16).
+    /// </summary>
+    /// <param name="wasGranted">Whether the grant was received before the cancellation was sent.</param>
     private void Cancelled(ClientSession session, ClientRequest acquire, bool wasGranted, CommandAnswer? answer)
     {
         if (answer is null || acquire.IsDone)
@@ -81,14 +85,14 @@ internal sealed partial class PlainClient
             Finish(acquire, answer);
             return;
         }
-        // What was granted has ended by itself, by its maximum or by force.
+        // The grant has already ended, through its maximum hold time or a forced release.
         if (wasGranted)
         {
             Finish(acquire, (CommandAnswer?)null);
             return;
         }
-        // Neither a wait nor a holding: it may not have reached the log, and then it may still come. Its own answer,
-        // under the same id, says how it ended.
+        // The acquire is neither waiting nor granted. It may not have reached the log and could still arrive, so retry
+        // it with the same ID to learn its outcome.
         acquire.IsQuiet = false;
         TryAgain(acquire, certainlyNotDone: true);
         world.Events.After(random.Between(200, 2_000) * 1_000, () => GiveUp(session, acquire));

@@ -5,8 +5,9 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Holdings of all kinds, on names of their own: shared, several, upgraded, entered again, with a maximum or a delay,
-/// forced; semaphores, elections, leases. What the log makes of them is judged, not what the client believes.
+/// Uses all kinds of grants on dedicated names: shared, multi-resource, upgraded, reentrant, time-limited, delayed and
+/// force-released locks, as well as semaphores, elections and leases. These are checked against the log instead of the
+/// client's view.
 /// </summary>
 internal sealed partial class PlainClient
 {
@@ -160,7 +161,7 @@ internal sealed partial class PlainClient
         });
     }
 
-    // The nonce, and the id, make a repeat safe.
+    // The nonce or the lease ID makes a retry safe.
     private void AskAboutLease(Command command, Action<CommandAnswer?> done) =>
         Ask(new ClientRequest(command) { FirstSent = Now, Commanded = done });
 

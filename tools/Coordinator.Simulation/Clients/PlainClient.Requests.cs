@@ -13,7 +13,7 @@ internal sealed partial class PlainClient
             return;
         ErrorCode code = answer.Result.Error;
         if (code != ErrorCode.Ok)
-            world.Trace.Add($"client {Number}: {request} is refused: {code}");
+            world.Trace.Add($"client {Number}: {request} is rejected: {code}");
         switch (code)
         {
             case var _ when IsRefusal(code) && sending != request.Sends:
@@ -34,7 +34,7 @@ internal sealed partial class PlainClient
                 TryAgain(request, certainlyNotDone: true);
                 return;
             case ErrorCode.MemberNotUpgraded when request.Session is { } session:
-                // This leader has not applied the upgrade yet, and an earlier sending may be in the log already.
+                // This leader has not applied the upgrade yet, but an earlier attempt may already be in the log.
                 request.IsGivenBack = true;
                 GiveUp(session, request);
                 return;
@@ -88,8 +88,8 @@ internal sealed partial class PlainClient
     }
 
     /// <summary>
-    /// All that the group keeps of the session came after this one, the oldest that is open: so it can't get in any more, however often
-    /// it is repeated. An acquire has ended without the lock.
+    /// Reissues the oldest open request with a new ID. The session's request table is full of later requests, so no
+    /// retry of the old ID could succeed. An acquire simply ends without the lock.
     /// </summary>
     private void AskUnderNewId(ClientSession session, ClientRequest request)
     {
@@ -115,7 +115,7 @@ internal sealed partial class PlainClient
     private void Send(ClientRequest request)
     {
         request.Sends++;
-        world.Trace.Add($"client {Number}: asks peer {_leader + 1} for {request}, sending {request.Sends}");
+        world.Trace.Add($"client {Number}: sends {request} to peer {_leader + 1}, attempt {request.Sends}");
         if (request.Sends > 1)
             world.Happenings.Count(Happening.RequestRepeated);
         if (request.Query is { } query)
@@ -145,13 +145,16 @@ internal sealed partial class PlainClient
             WithAnswersKnown(request), (from, answer) => SendBack(from, () => Answered(request, sending, answer)));
         world.Events.After(random.Between(500, 6_000) * 1_000, () =>
         {
-            // The connection of whoever asked is gone.
+            // The caller's connection has closed.
             if (request.IsDone)
                 process.Forget(ticket);
         });
     }
 
-    /// <summary>Each sending says which answers have arrived by then: a group that keeps too many results could not take it otherwise.</summary>
+    /// <summary>
+    /// Updates the acknowledged ID for each attempt. Otherwise, a group whose request table is full could never accept
+    /// the request.
+    /// </summary>
     private static Command WithAnswersKnown(ClientRequest request)
     {
         Command command = request.Command!;
@@ -194,7 +197,7 @@ internal sealed partial class PlainClient
 
     private void ReachLeader(Action<PeerProcess> arrive, bool mayRepeat = true, bool forRead = false)
     {
-        // Any peer answers reads.
+        // Any peer can serve a read.
         SimulatedPeer peer = world.Peers[forRead && random.Chance(0.3) ? random.Below(world.Peers.Count) : _leader];
         world.Network.Send(world.PlaceOfClient(Number), peer.Place, () =>
         {

@@ -6,9 +6,9 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client that speaks to replicas without the client library: keeps a session alive, takes locks and gives them back,
-/// writes and reads configuration; asks whom it believes to lead, and asks again, often and from several, when it hears
-/// nothing.
+/// A client that talks to replicas directly, without the client library. It keeps a session alive, acquires and
+/// releases locks, and reads and writes configuration. It sends each request to the presumed leader, and retries at
+/// other peers if no response arrives.
 /// </summary>
 internal sealed partial class PlainClient(World world, int number, NodeClock clock, Prng random)
     : SimulatedClient(number, clock)
@@ -40,7 +40,9 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         _watcher.Start();
     }
 
-    /// <summary>The last thing it does is to take from others what they keep: they have to hear of it.</summary>
+    /// <summary>
+    /// Stops new work after some final interventions in other clients' grants, of which those clients must be notified.
+    /// </summary>
     public override void Rest()
     {
         _isResting = true;
@@ -60,7 +62,7 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
     public override void Vanish()
     {
         world.Happenings.Count(Happening.ClientVanished);
-        world.Trace.Add($"client {Number}: vanishes");
+        world.Trace.Add($"client {Number}: crashes");
         if (_session is { } session)
             Lose(session);
         foreach (ClientRequest request in _open)
@@ -116,7 +118,7 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         if (answer is not { Result.Error: ErrorCode.Ok })
             return;
         var session = new ClientSession(answer.Result.SessionId, ttlUs);
-        // The first sending may be the one that made it.
+        // Count from the first attempt, which may be the one that created the session.
         session.Answered(first.LocalUs);
         if (!session.IsAlive(Clock))
             return;
@@ -176,13 +178,15 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         world.Events.After(Clock.RealDuration(leftUs), () => WatchDeadline(session));
     }
 
-    /// <summary>Whatever it held is no longer believed in; its requests will never be answered.</summary>
+    /// <summary>
+    /// Marks a session as lost. The client stops relying on its locks, and its open requests end without a response.
+    /// </summary>
     private void Lose(ClientSession session)
     {
         if (session.IsOver)
             return;
         session.IsOver = true;
-        world.Trace.Add($"client {Number}: session {session.Id} is over");
+        world.Trace.Add($"client {Number}: session {session.Id} has ended");
         foreach (HeldLock held in session.Held)
             Invariants.StoppedBelieving(held.Name, this);
         session.Held.Clear();

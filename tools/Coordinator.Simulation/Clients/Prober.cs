@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Asks as a gateway would: whoever is known to lead, and nobody while none is. A request of its own makes a session that
-/// nobody keeps alive.
+/// Probes the group like a gateway. It sends requests only to the known leader, and waits while there is none. Each
+/// request creates a session that is never kept alive.
 /// </summary>
 internal sealed class Prober(World world, Prng random)
 {
@@ -16,7 +16,7 @@ internal sealed class Prober(World world, Prng random)
 
     private int _attempt;
 
-    /// <summary>The last request was answered.</summary>
+    /// <summary>Whether the last request succeeded.</summary>
     public bool IsServed { get; private set; }
 
     public void Ask() => Ask(random.Between(600, 3_000) * 1_000);

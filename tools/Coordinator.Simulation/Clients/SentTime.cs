@@ -1,4 +1,4 @@
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>When a request was sent: by its client's clock, and in real time.</summary>
+/// <summary>The time at which a request was sent, on its client's clock and in real time.</summary>
 internal readonly record struct SentTime(long LocalUs, long RealUs);

@@ -1,4 +1,4 @@
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>A session as its client sees it now.</summary>
+/// <summary>A client's current view of a session.</summary>
 internal sealed record SessionBelief(long Id, long TtlUs, SimulatedClient Client, Func<bool> IsAlive);

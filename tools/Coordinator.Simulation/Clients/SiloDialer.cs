@@ -6,10 +6,11 @@ using Coordinator.Simulation.Network;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>Opens the connections that the client library asks for.</summary>
+/// <summary>Opens the connections that the client library requests.</summary>
 internal static class SiloDialer
 {
-    /// <param name="closed">Also where it was never made.</param>
+    /// <summary>Opens a connection.</summary>
+    /// <param name="closed">Called when the connection closes or cannot be established.</param>
     public static SimulatedStream Connect(
         World world, Prng random, int client, PeerId to, Action<SimulatedStream, SiloConnection> connected, Action<ServerFrame> received, Action closed)
     {

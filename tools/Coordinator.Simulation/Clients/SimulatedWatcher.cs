@@ -6,9 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Watches keys from any peer, one page after the other, and goes on at another when it is refused or hears nothing; now
-/// and then it begins anew.
-/// Invariant: otherwise what it asks for next begins where the last page that it heard has ended.
+/// Watches keys page by page at any peer, and switches to another peer after a rejection or timeout. It occasionally
+/// restarts from the current revision. Otherwise, each request starts where the last received page ended.
 /// </summary>
 internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng random)
 {
@@ -52,7 +51,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
             if (peer.Reached(forRead: true) is { } process)
                 Submit(process, watch, ask, floor);
         });
-        // Longer than a replica takes to say how far it has looked: who says nothing is not there.
+        // The timeout is longer than the progress interval, so a replica that sends nothing is unavailable.
         world.Events.After(random.Between(2_000, 8_000) * 1_000, () =>
         {
             if (ask != _asks)
@@ -68,7 +67,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
             from.Owner.Place, world.PlaceOfClient(client.Number), () => Told(watch, ask, floor, page)));
         world.Events.After(random.Between(500, 9_000) * 1_000, () =>
         {
-            // The connection of whoever asked is gone.
+            // The caller's connection has closed.
             if (ask != _asks)
                 process.Forget(ticket);
         });
@@ -85,7 +84,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
         else
         {
             world.Invariants.WatchAnswered(client, watch, floor, page);
-            // What is compacted is read anew, or at least the rest is watched.
+            // After a compaction, either restart from the current revision or watch the remaining history.
             _asked.FromRevision = page.Error != ErrorCode.Compacted ? page.NextRevision
                 : random.Chance(0.5) ? 0 : page.CompactedRevision + 1;
             _seenIndex = Math.Max(_seenIndex, page.Position.Index);
@@ -98,7 +97,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
         world.Events.After(random.Skewed(1_000, 500_000), Ask);
     }
 
-    /// <summary>As a new program, which begins with what is now.</summary>
+    /// <summary>Resets the position, like a restarted application that watches from the current revision.</summary>
     private void Forget() => (_asked.FromRevision, _seenIndex) = (0, 0);
 
     private void GoElsewhere() => _peer = random.Below(world.Peers.Count);

@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Who says what guests may do: once the group knows rights, it puts another access policy now and then. Invariant: under every
-/// policy all others may do everything.
+/// Sets the guests' permissions by putting a new random access policy from time to time, once the group supports access
+/// control. Every policy allows all other clients to do everything.
 /// </summary>
 internal sealed class AccessOfficer
 {
@@ -33,7 +33,7 @@ internal sealed class AccessOfficer
             new Guest(world, new Identity { Name = NameOf(number), Groups = { Group } }, random.Fork()))];
     }
 
-    /// <summary>Of any guest; 0: that one has none.</summary>
+    /// <summary>Returns the session of a random guest, or 0 if that guest has none.</summary>
     public long AnySession(Prng random) => random.Pick(_guests).SessionId;
 
     public void Begin()
@@ -43,7 +43,7 @@ internal sealed class AccessOfficer
             guest.Come();
     }
 
-    /// <summary>The last policy stays, and the guests leave.</summary>
+    /// <summary>Stops changing the policy and stops the guests.</summary>
     public void Stop()
     {
         _isOver = true;
@@ -75,7 +75,8 @@ internal sealed class AccessOfficer
     private AccessPolicy Draw()
     {
         var policy = new AccessPolicy { Enabled = _random.Chance(0.9), AuditKept = (int)_random.Between(1, 20) };
-        // Sessions that were made before the group knew rights have an owner's name, and nothing more.
+        // Sessions that were created before the group supported access control have only an owner name, so that name
+        // needs a role.
         policy.Roles.Add(new AccessRole { Name = OperatorName, Grants = { new AccessGrant { Permissions = { Permissions } } } });
         policy.Bindings.Add(new AccessBinding { Role = OperatorName, Identities = { OperatorName } });
         for (int guest = 0; guest < _guests.Length; guest++)
@@ -95,7 +96,7 @@ internal sealed class AccessOfficer
         return policy;
     }
 
-    /// <summary>Low enough to be met all the time.</summary>
+    /// <summary>Generates quotas that are low enough to be reached frequently.</summary>
     private IEnumerable<AccessQuota> DrawQuotas()
     {
         var everybody = new AccessQuota { Everybody = true, Limits = { DrawLimits(_ => true) } };

@@ -5,8 +5,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Who deploys a program with jobs: a few instances, each replaced now and then by one of the next version or of the one before, which have other
-/// schedules. Some die; people pause a job, ask for a run, or take one from its holder; and the silos' wall clocks are set.
+/// Deploys a few instances of an application with jobs, and occasionally replaces one with another version that has a
+/// different schedule. It also kills instances, pauses and triggers jobs, forces the release of runs, and adjusts the
+/// silos' wall clocks.
 /// </summary>
 internal sealed class JobDeployments(World world, Prng random)
 {
@@ -17,7 +18,7 @@ internal sealed class JobDeployments(World world, Prng random)
     private int _version;
     private bool _isOver;
 
-    /// <summary>The latest time of day that any silo's clock has shown.</summary>
+    /// <summary>The latest wall-clock time that any silo's clock has shown.</summary>
     public long LatestClockMs => _latestClockMs = Math.Max(_latestClockMs, world.Peers.Max(peer => peer.UnixMs));
 
     public void Begin()
@@ -27,7 +28,7 @@ internal sealed class JobDeployments(World world, Prng random)
         ChangeLater();
     }
 
-    /// <summary>All instances are stopped in order.</summary>
+    /// <summary>Stops all instances gracefully.</summary>
     public void Stop()
     {
         _isOver = true;
@@ -36,7 +37,7 @@ internal sealed class JobDeployments(World world, Prng random)
 
     private void Deploy()
     {
-        // Ahead of all silos now and then.
+        // The instance's clock is sometimes ahead of all silos.
         var instance = new JobInstance(world, PeriodsMs[_version], random.Between(-3_000, 3_000), random.Fork());
         _instances.Add(instance);
         instance.Come();

@@ -5,13 +5,14 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>
-/// Who runs the cluster: adds, promotes, demotes, removes and replaces peers. Invariant: one change at a time, repeated
-/// until it is known what became of it; none that leaves a majority of voters whose storage is lost.
-/// </summary>
+/// <summary>Simulates an operator who adds, promotes, demotes, removes and replaces peers.</summary>
+/// <remarks>
+/// Changes run one at a time, and each is retried until its outcome is known. No change leaves a majority of voters
+/// with lost storage.
+/// </remarks>
 internal sealed class Operator(World world, Prng random)
 {
-    /// <summary>Without an answer by then, whoever was asked is gone.</summary>
+    /// <summary>The time after which a peer that has not responded is considered dead.</summary>
     private const long PatienceUs = 15_000_000;
 
     private readonly List<SimulatedPeer> _leaving = [];
@@ -21,12 +22,15 @@ internal sealed class Operator(World world, Prng random)
     private int _tries;
     private int _changesLeft;
 
-    /// <summary>No change is under way, a quorum knows of the last one, and whoever it removed has been switched off.</summary>
+    /// <summary>
+    /// Whether no change is in progress, a quorum has stored the last change, and the removed peers have been shut
+    /// down.
+    /// </summary>
     public bool IsIdle => _plan is null && !_isSettling;
 
     private GroupMembership Membership => world.Invariants.Membership;
 
-    /// <summary>A few changes, one after the other.</summary>
+    /// <summary>Starts a short sequence of changes.</summary>
     public void Begin()
     {
         if (!IsIdle)
@@ -35,12 +39,13 @@ internal sealed class Operator(World world, Prng random)
         Change();
     }
 
-    /// <summary>No change after the one that is under way.</summary>
+    /// <summary>Starts no further changes after the current one.</summary>
     public void Stop() => _changesLeft = 0;
 
     private void Change()
     {
-        // Whoever leaves takes along what it has seen of the others' storage.
+        // Wait until every rollback is detected, because a removed peer takes its record of the others' storage with
+        // it.
         if (!IsIdle || Membership.ConfState.VotersOutgoing.Count > 0 || world.Peers.Exists(peer => peer is { IsOld: true, IsFound: false }))
             return;
         _plan = PeerPlan.Draw(world, random);
@@ -98,7 +103,7 @@ internal sealed class Operator(World world, Prng random)
                 Done();
                 return;
             case ErrorCode.PeerChangeRefused or ErrorCode.PeerNotFound or ErrorCode.InvalidRequest:
-                throw new InvariantViolation("no refusal without a reason", $"{_plan!.Change} at {Membership.ConfState}: {answer.Message}");
+                throw new InvariantViolation("no unjustified rejection", $"{_plan!.Change} at {Membership.ConfState}: {answer.Message}");
             case ErrorCode.OutcomeUnknown:
                 _mayHaveHappened = true;
                 break;
@@ -118,7 +123,7 @@ internal sealed class Operator(World world, Prng random)
             world.Events.After(random.Skewed(10_000, 3_000_000), Change);
     }
 
-    /// <summary>It has certainly not happened.</summary>
+    /// <summary>Abandons a change that is known not to have been applied.</summary>
     private void GiveUp()
     {
         if (_plan!.Added is { } record)
@@ -139,8 +144,8 @@ internal sealed class Operator(World world, Prng random)
     }
 
     /// <summary>
-    /// A voter that has left, or votes no longer, may still be needed by voters that would not know so after a restart:
-    /// only when a quorum of the new ones has it in storage that the change is committed can the old one be spared.
+    /// Retires the removed peers once a quorum of the new voters has stored the change as committed. Until then, a
+    /// voter that restarts may not know about the change and may still need the old voter.
     /// </summary>
     private void Settle()
     {

@@ -6,14 +6,14 @@ using Google.Protobuf;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>One change of the group's peers that the operator means to make.</summary>
-/// <param name="Added">The peer to be made for it.</param>
-/// <param name="Leaving">Who is no member afterwards.</param>
+/// <summary>A membership change that the operator plans to make.</summary>
+/// <param name="Added">The peer to create for the change.</param>
+/// <param name="Leaving">The peers that are no longer members afterward.</param>
 internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? Added, List<PeerId> Leaving)
 {
     private const int MembersMax = 7;
 
-    /// <summary>Null: nothing sensible comes to mind.</summary>
+    /// <summary>Generates a random change, or returns <see langword="null"/> if no safe change was found.</summary>
     public static PeerPlan? Draw(World world, Prng random)
     {
         GroupMembership now = world.Invariants.Membership;
@@ -50,7 +50,7 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
 
     private static PeerPlan Add(World world, Prng random, bool isVoter)
     {
-        // Above the next id where an addition was given up: ids need not be contiguous.
+        // The ID can exceed the next peer ID if an earlier addition was abandoned, because IDs need not be consecutive.
         var id = new PeerId(world.Peers.Count + 1);
         var record = new PeerRecord(id, new Guid(random.Bytes(16)), $"silo-{id}");
         var add = new AddPeer
@@ -63,14 +63,17 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
         return new PeerPlan(Happening.PeerAdded, Of(new PeerChange { Add = add }), record, []);
     }
 
-    /// <summary>Whose storage is lost goes first.</summary>
+    /// <summary>Picks a peer, preferring one whose storage is lost.</summary>
     private static PeerId AnyOf(World world, IReadOnlyList<PeerId> ids, Prng random)
     {
         PeerId[] lost = [.. ids.Where(id => world.PeerOf(id)!.IsLost)];
         return random.Pick(lost.Length > 0 && random.Chance(0.7) ? lost : ids);
     }
 
-    /// <summary>Of the voters afterwards a majority can answer at once: not the lost ones, nor one that is still to be made.</summary>
+    /// <summary>
+    /// Returns whether a majority of the resulting voters can respond immediately. Lost peers and peers that do not
+    /// exist yet cannot.
+    /// </summary>
     private static bool KeepsQuorum(World world, GroupMembership now, ChangePeers change) =>
         PeerChanges.Apply(now, change).Next is { ConfState.Voters: var voters }
         && voters.Count(id => world.PeerOf(id) is null or { IsLost: true }) * 2 < voters.Count;

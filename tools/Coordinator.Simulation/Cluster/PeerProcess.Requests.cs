@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// What clients ask of this process, over the library's connections or without them. As a silo does, it says who asks (rule 28):
-/// where there are guests, everybody else is an operator.
+/// Handles client requests to this process, with or without the library's connections. Like a silo, it attaches the
+/// caller's identity (rule 28). In a scenario with guests, all other clients are operators.
 /// </summary>
 internal sealed partial class PeerProcess
 {
@@ -68,7 +68,10 @@ internal sealed partial class PeerProcess
 
     private bool IsOperators(Identity? said) => said is null && _world.Scenario.Guests > 0;
 
-    /// <param name="refuse">The silo is up and has no replica yet, as where its database is away: it says so.</param>
+    /// <param name="refuse">
+    /// Rejects the request if the silo is running but has no replica yet, for example because its database is
+    /// unavailable.
+    /// </param>
     private void Ask(Action<ReplicaMachine> request, Action refuse)
     {
         if (Machine is null && IsAlive)
@@ -92,7 +95,7 @@ internal sealed partial class PeerProcess
 
     public void Closed(SiloConnection connection) => _connections.Remove(connection);
 
-    /// <summary>Of clients that may have gone long ago.</summary>
+    /// <summary>Closes all connections, including those of clients that are long gone.</summary>
     public void CloseConnections()
     {
         foreach (SiloConnection connection in _connections.ToArray())
@@ -108,7 +111,7 @@ internal sealed partial class PeerProcess
         }
         foreach ((QueryTicket ticket, QueryAnswer answer) in effects.Answered)
         {
-            // What an altered state answers until it is found is beyond the promise.
+            // The guarantees do not cover responses from a tampered state before it is detected, so suppress them.
             QueryAnswer heard = _peer.IsAltered
                 ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = answer.Position }
                 : answer;

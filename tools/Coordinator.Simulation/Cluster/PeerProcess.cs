@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// One process that runs one activation of a peer with the real replica: the peer's loop on virtual time. A turn drains
-/// the inbox into one batch; a crash can fall between any two of the turn's effects.
+/// A process that runs one activation of a peer with the real replica code, on virtual time. A turn processes the whole
+/// inbox as one batch. A crash can occur between any two effects of a turn.
 /// </summary>
 internal sealed partial class PeerProcess
 {
@@ -23,7 +23,7 @@ internal sealed partial class PeerProcess
     private bool _crashesBetweenEffects;
     private long _pausedUntilUs;
 
-    /// <summary>What, of this turn's inputs, may have woken a replica that rested.</summary>
+    /// <summary>The kind of input in this turn that may have woken a quiesced replica.</summary>
     private Happening _waker;
     private (long DurationUs, Action Paused)? _pauseInReadRound;
 
@@ -39,7 +39,7 @@ internal sealed partial class PeerProcess
 
     public int Number { get; }
 
-    /// <summary>The highest feature level that its program supports (rule 25).</summary>
+    /// <summary>The highest feature level that this process supports (rule 25).</summary>
     public int ProgramLevel { get; }
 
     public PeerId Peer => _peer.Id;
@@ -48,10 +48,12 @@ internal sealed partial class PeerProcess
 
     public bool IsAlive { get; private set; } = true;
 
-    /// <summary>Null until the activation has committed and all state is loaded (rule 2).</summary>
+    /// <summary>
+    /// The replica, or <see langword="null"/> until the activation has committed and all state is loaded (rule 2).
+    /// </summary>
     public ReplicaMachine? Machine { get; private set; }
 
-    /// <summary>The epoch that this process's activation has; 0 before.</summary>
+    /// <summary>The epoch of this process's activation, or 0 before the activation.</summary>
     public long Epoch { get; private set; }
 
     public bool IsLeader => IsAlive && Machine is { IsLeader: true };
@@ -66,17 +68,17 @@ internal sealed partial class PeerProcess
         CloseConnections();
     }
 
-    /// <summary>Pauses as soon as it has asked a quorum for the reads that wait.</summary>
+    /// <summary>Pauses the process as soon as it has sent the heartbeats of a read round.</summary>
     public void PauseInReadRound(long durationUs, Action paused) => _pauseInReadRound = (durationUs, paused);
 
-    /// <summary>Runs nothing until then; what arrives waits.</summary>
+    /// <summary>Pauses the process for a duration. Inputs are queued in the meantime.</summary>
     public void Pause(long durationUs) => _pausedUntilUs = Math.Max(_pausedUntilUs, _world.Events.NowUs + durationUs);
 
     public void Unpause()
     {
         _pausedUntilUs = 0;
         _pauseInReadRound = null;
-        // The turn that is due was put off to the pause's end.
+        // The pending turn was scheduled for the end of the pause, so reschedule it.
         if (_isTurnDue)
             ScheduleTurn();
     }
@@ -144,7 +146,7 @@ internal sealed partial class PeerProcess
     {
         if (!IsAlive)
             return;
-        // A loop that is behind gets one tick, not a backlog of them; one whose replica rests gets none.
+        // A loop that is behind gets only one tick, and a quiesced replica gets none.
         if (!_isTickQueued && Machine is not { IsQuiesced: true })
         {
             _isTickQueued = true;
@@ -184,7 +186,7 @@ internal sealed partial class PeerProcess
             _world.Invariants.Ended(this);
     }
 
-    /// <summary>The link to the silo of the peer that this one follows is lost.</summary>
+    /// <summary>Reports that the link to the silo of this peer's leader is lost.</summary>
     public void LeaderLost(PeerId leader) => Post(machine =>
     {
         _waker = Happening.WokenByLinkLoss;
@@ -193,7 +195,7 @@ internal sealed partial class PeerProcess
 
     private void RestChanged(ReplicaMachine machine)
     {
-        _world.Trace.Add($"peer {Peer}.{Epoch}: {(machine.IsQuiesced ? "rests" : $"{_waker}")} at {machine.Raft.LastIndex} of term {machine.Raft.Term}");
+        _world.Trace.Add($"peer {Peer}.{Epoch}: {(machine.IsQuiesced ? "quiesces" : $"{_waker}")} at {machine.Raft.LastIndex} of term {machine.Raft.Term}");
         if (!machine.IsQuiesced)
             _world.Happenings.Count(_waker);
         else if (machine.IsLeader)
@@ -211,7 +213,7 @@ internal sealed partial class PeerProcess
         }
         catch (Exception broken) when (broken is not InvariantViolation)
         {
-            throw new InvariantViolation("nothing breaks", $"peer {Peer}.{Epoch}: {broken.Message}", broken);
+            throw new InvariantViolation("no unhandled exception", $"peer {Peer}.{Epoch}: {broken.Message}", broken);
         }
     }
 
@@ -226,7 +228,7 @@ internal sealed partial class PeerProcess
         bool crashes = _crashesBetweenEffects && count > 0;
         if (crashes)
         {
-            // Any order but a later turn first: so any subset of the effects can be what a crash leaves behind.
+            // The effects of one turn can run in any order, so a crash can leave any subset of them done.
             _random.Shuffle(_effects);
             count = _random.Below(count + 1);
             _world.Happenings.Count(Happening.CrashBetweenEffects);
@@ -240,7 +242,8 @@ internal sealed partial class PeerProcess
 
     private void Send(Envelope envelope)
     {
-        // Whoever takes over an altered state is as wrong as that, and nobody promises to find a majority that is.
+        // Crash instead of spreading a tampered state. A recipient would be equally wrong, and a corrupt majority
+        // cannot be detected.
         if (_peer.IsAltered && HandsOnAltered(envelope.Message))
         {
             _peer.Crash(this);

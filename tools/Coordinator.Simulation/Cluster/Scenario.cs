@@ -7,75 +7,88 @@ using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>What a seed has chosen for its run: the cluster's shape, its options, and which faults it will meet.</summary>
+/// <summary>
+/// The parameters that a seed selects for its run: the cluster's shape, its options and the kinds of faults.
+/// </summary>
 internal sealed record Scenario
 {
-    /// <summary>In every second seed from here on each renewal of a lease goes into a gathered entry. The seeds of planted bugs are below.</summary>
+    /// <summary>
+    /// In every even seed from this one on, all lease renewals use batched entries. The seeds of the planted bugs are
+    /// lower.
+    /// </summary>
     public const ulong SharedRenewalsFrom = 1_000_000;
 
     public required ulong Seed { get; init; }
 
     public required int Peers { get; init; }
 
-    /// <summary>With those that join later.</summary>
+    /// <summary>The maximum number of peers, including those that join later.</summary>
     public int PeersMax => Peers + 6;
 
     public required int Clients { get; init; }
 
-    /// <summary>One database for all peers, or one each.</summary>
+    /// <summary>Whether all peers share one database instead of having one each.</summary>
     public required bool SharesDatabase { get; init; }
 
     public required ReplicaOptions Options { get; init; }
 
-    /// <summary>Of the replicated state: small ones, so that compaction happens and limits are met.</summary>
+    /// <summary>
+    /// The limits of the replicated state. They are small, so that compaction occurs and limits are reached.
+    /// </summary>
     public required StateSettings State { get; init; }
 
     public required NetworkFaults Network { get; init; }
 
-    /// <summary>Clocks run at a rate within this much of 1.</summary>
+    /// <summary>The maximum deviation of a clock's rate from 1.</summary>
     public required double DriftMax { get; init; }
 
     public required long SafetyUs { get; init; }
 
-    /// <summary>Between two faults, on average.</summary>
+    /// <summary>The average time between two faults.</summary>
     public required long FaultIntervalUs { get; init; }
 
-    /// <summary>A run meets some kinds of faults and not others: what hides behind one kind shows without it.</summary>
+    /// <summary>
+    /// The kinds of faults in this run. Each run uses only a subset, because one kind of fault can mask a bug.
+    /// </summary>
     public required IReadOnlyList<FaultKind> Faults { get; init; }
 
-    /// <summary>Pause of a client between two of its operations, on average.</summary>
+    /// <summary>The average delay between two operations of a client.</summary>
     public required long ClientPauseUs { get; init; }
 
     public required int Names { get; init; }
 
-    /// <summary>Where log and revision begin.</summary>
+    /// <summary>The initial log index and revision.</summary>
     public required long BaseIndex { get; init; }
 
-    /// <summary>The group's first feature level; all programs of the cluster are at first of this version.</summary>
+    /// <summary>
+    /// The group's initial feature level, which is also the highest level that the initial processes support.
+    /// </summary>
     public required int FirstLevel { get; init; }
 
-    /// <summary>Programs that use the library keep locks after their release.</summary>
+    /// <summary>Whether library clients cache locks after releasing them.</summary>
     public required bool KeepsLocks { get; init; }
 
-    /// <summary>How many of a session's open requests a client without the library keeps free for what gives something back.</summary>
+    /// <summary>The number of request slots that a plain client reserves for releases.</summary>
     public required int WindowReserve { get; init; }
 
-    /// <summary>Identities whose rights come and go. 0: there is no access policy, and nobody is asked who he is.</summary>
+    /// <summary>
+    /// The number of identities whose permissions change. If it is 0, there is no access policy and no authentication.
+    /// </summary>
     public required int Guests { get; init; }
 
-    /// <summary>Programs have short leases too, renew each once, and let it run out.</summary>
+    /// <summary>Whether applications also acquire short leases, renew each once and let it expire.</summary>
     public required bool LetsLeasesRunOut { get; init; }
 
-    /// <summary>Whoever hears that he has written reads at once.</summary>
+    /// <summary>Whether a client reads a key immediately after its write is confirmed.</summary>
     public required bool ReadsBack { get; init; }
 
     /// <summary>Whether programs enter a re-entrant lock hundreds of times while they hold it.</summary>
     public required bool NestsLocks { get; init; }
 
-    /// <summary>Instances of a program with scheduled jobs come and go.</summary>
+    /// <summary>Whether application instances with scheduled jobs are deployed and replaced.</summary>
     public required bool HasJobs { get; init; }
 
-    /// <summary>Settings are released to instances of a program.</summary>
+    /// <summary>Whether settings are rolled out to application instances.</summary>
     public bool HasReleases => Seed >= ReleaseWorkload.FirstSeed;
 
     public static Scenario Draw(ulong seed, Prng random)
@@ -123,7 +136,10 @@ internal sealed record Scenario
         return drawn.HasReleases ? ReleaseWorkload.Of(drawn) : drawn;
     }
 
-    /// <summary>For a part that is to leave all others' choices as they are without it.</summary>
+    /// <summary>
+    /// Returns an independent random stream for a part of the simulation, so that the part does not affect the other
+    /// parts' choices.
+    /// </summary>
     public Prng StreamOf(string part) => StreamOf(Seed, part);
 
     private static Prng StreamOf(ulong seed, string part)
@@ -143,7 +159,10 @@ internal sealed record Scenario
         KeysPerSession = random.Chance(0.3) ? (int)random.Between(1, 3) : StateSettings.Default.KeysPerSession,
     };
 
-    /// <summary>So small that a few clients reach them. A run has some of them, so that one doesn't hide what is behind the other.</summary>
+    /// <summary>
+    /// Generates limits that a few clients can reach. Each run lowers only some of them, so that one limit does not
+    /// mask another.
+    /// </summary>
     private static StateSettings DrawLimits(StateSettings settings, Prng random)
     {
         return settings with
@@ -178,7 +197,7 @@ internal sealed record Scenario
         CommandTimeoutUs = random.Between(1_000, 8_000) * 1_000,
         SnapshotTimeoutUs = random.Between(500, 6_000) * 1_000,
         QueryTimeoutUs = random.Between(1_000, 5_000) * 1_000,
-        // Smaller than a few changes, sooner than a watcher's patience.
+        // A page holds only a few changes, and progress marks arrive before a watcher's timeout.
         WatchPageBytes = 400,
         WatchProgressUs = 1_000_000,
         CheckEntries = random.Between(20, 200),

@@ -3,7 +3,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>Where clients find the silo of a peer.</summary>
+/// <summary>Maps between peers and the addresses at which clients reach their silos.</summary>
 internal static class SiloAddress
 {
     private const string Prefix = "http://silo-";

@@ -7,15 +7,19 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// A silo's end of one client connection: frames to tickets, answers to frames, as the real interface does. Commands and
-/// reads go to this silo's own replica; where it doesn't lead, the client is told who does, or after a while that nobody does.
+/// The silo's end of one client connection. Like the real interface, it converts frames to tickets and responses to
+/// frames.
 /// </summary>
+/// <remarks>
+/// Commands and reads go to this silo's replica. If that replica is not the leader, the client receives a leader hint,
+/// or a no-quorum error after a timeout.
+/// </remarks>
 internal sealed class SiloConnection(
     PeerProcess process, SimulatedStream stream, EventQueue events, Prng random, Action<ServerFrame> deliver)
 {
     private const long AskAgainUs = 50_000;
 
-    /// <summary>How long it waits for a leader.</summary>
+    /// <summary>How long a request waits for a leader.</summary>
     private readonly long _patienceUs = random.Skewed(100_000, 5_000_000);
     private readonly Dictionary<long, CommandTicket> _open = [];
     private readonly SortedDictionary<long, SiloWatch> _watches = [];
@@ -66,7 +70,9 @@ internal sealed class SiloConnection(
 
     public void Break() => stream.Break();
 
-    /// <summary>The connection is gone: nobody waits for what is open; the commands stand.</summary>
+    /// <summary>
+    /// Abandons all open requests after the connection has closed. The commands themselves are not canceled.
+    /// </summary>
     public void Close()
     {
         _isClosed = true;
@@ -115,7 +121,7 @@ internal sealed class SiloConnection(
         Send(new ServerFrame { CorrelationId = correlationId, KeepAlive = answer });
     });
 
-    /// <summary>Nobody is known to lead: the silo waits for it, as long as it may.</summary>
+    /// <summary>Schedules a retry if no leader is known and the timeout has not elapsed.</summary>
     private bool IsAskedAgain(long untilUs, Func<bool> isWanted, Action ask)
     {
         if (_isClosed || LeaderHint().Length > 0 || events.NowUs >= untilUs)

@@ -5,8 +5,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// The news that a cluster's links bring: a process that dies closes them at once, and what has not been reached for a while
-/// is given up at both ends. Invariant: who follows a leader whose link is lost hears of it, if only later.
+/// Simulates the failure detection of a cluster's links. A process that dies closes its links immediately, and both
+/// ends close a link that has been blocked for a while. A follower is always eventually notified when the link to its
+/// leader is lost.
 /// </summary>
 internal sealed class SiloLinks(World world, Prng random)
 {
@@ -15,7 +16,7 @@ internal sealed class SiloLinks(World world, Prng random)
     private const long CampaignTurnUs = 150_000;
     private const long CampaignJitterMaxUs = 30_000;
 
-    /// <summary>Since when nothing has passed, of each pair of peers.</summary>
+    /// <summary>The time since which each pair of peers has been unable to communicate.</summary>
     private readonly Dictionary<(PeerId, PeerId), long> _blockedSinceUs = [];
 
     public void Start() => Look();
@@ -24,7 +25,7 @@ internal sealed class SiloLinks(World world, Prng random)
     {
         foreach (SimulatedPeer other in world.Peers)
         {
-            // The news goes the way that all goes.
+            // The notification travels over the network, so a partition delays it.
             long delayUs = world.Network.IsBlocked(gone.Place, other.Place) ? DeadAfterUs : random.Between(500, 50_000);
             world.Events.After(delayUs, () => Lost(other, gone));
         }
@@ -61,7 +62,7 @@ internal sealed class SiloLinks(World world, Prng random)
     private bool IsBlocked(SimulatedPeer one, SimulatedPeer other) => world.Network.IsBlocked(one.Place, other.Place)
         || one.Newest is null or { IsPaused: true } || other.Newest is null or { IsPaused: true };
 
-    /// <summary>As the cluster host does with it.</summary>
+    /// <summary>Handles a lost link as the cluster host does.</summary>
     private void Lost(SimulatedPeer at, SimulatedPeer gone)
     {
         foreach (PeerProcess process in at.Processes)

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>A watch at one process, whose pages come in pieces now and then.</summary>
+/// <summary>A watch at one process. Its pages are sometimes split.</summary>
 internal sealed class SiloWatch(PeerProcess process, Watch watch, EventQueue events, Prng random, Action<WatchPage> send)
     : ServedWatch(watch, events.NowUs)
 {
@@ -22,7 +22,9 @@ internal sealed class SiloWatch(PeerProcess process, Watch watch, EventQueue eve
             send(part);
     }
 
-    /// <summary>As where a page is larger than a frame: in two, within a revision too.</summary>
+    /// <summary>
+    /// Sometimes splits a page in two, even within a revision, as happens when a page exceeds the frame size.
+    /// </summary>
     private IEnumerable<WatchPage> Split(WatchPage page)
     {
         if (page.Events.Count < 2 || random.Chance(0.7))

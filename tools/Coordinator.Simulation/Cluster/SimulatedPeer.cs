@@ -7,7 +7,7 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// One member of the group, whatever processes run for it: none while it is down, two where an old activation lives on
+/// One member of the group and its processes. It has no process while it is down, and two if an old activation survives
 /// after a new one took over.
 /// </summary>
 internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase database, NodeClock clock)
@@ -24,60 +24,68 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
 
     public NodeClock Clock { get; } = clock;
 
-    /// <summary>What the silo takes for the time of day.</summary>
+    /// <summary>The silo's wall-clock time.</summary>
     public long UnixMs => world.UnixMs + ClockErrorMs;
 
     public long ClockErrorMs { get; set; }
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The running processes, oldest first.</summary>
     public List<PeerProcess> Processes { get; } = [];
 
     public PeerProcess? Newest => Processes.Count > 0 ? Processes[^1] : null;
 
-    /// <summary>Its storage was rolled back or emptied: it comes back only under a new peer id (rule 1).</summary>
+    /// <summary>
+    /// Whether the peer's storage was rolled back or emptied. It can then rejoin only with a new peer ID (rule 1).
+    /// </summary>
     public bool IsLost { get; set; }
 
-    /// <summary>It is lost because its rows are gone.</summary>
+    /// <summary>Whether the peer is lost because its rows were deleted.</summary>
     public bool IsEmptied { get; set; }
 
-    /// <summary>It is lost because a page of its storage can't be read, and is started until it has found out.</summary>
+    /// <summary>
+    /// Whether the peer is lost because a storage page is unreadable. It is restarted until it detects the damage.
+    /// </summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>It has left the group, and is switched off for good.</summary>
+    /// <summary>Whether the peer has left the group and is permanently shut down.</summary>
     public bool IsRetired { get; set; }
 
     /// <summary>
-    /// What it stores was changed by hand, and it counts as lost: but it runs, and says what it says, until it is found.
+    /// Whether the peer's stored data was tampered with. It counts as lost, but keeps running until the tampering is
+    /// detected.
     /// </summary>
     public bool IsAltered { get; set; }
 
-    /// <summary>Of the altered entry; 0: it is the snapshot.</summary>
+    /// <summary>The index of the tampered entry, or 0 if the snapshot was tampered with.</summary>
     public long AlteredIndex { get; set; }
 
-    /// <summary>It was altered, or its database is old, and it has taken itself out.</summary>
+    /// <summary>Whether the peer has detected the tampering or rollback and has quarantined itself.</summary>
     public bool IsFound { get; set; }
 
-    /// <summary>Its database went back in time while it was down; it counts as lost, but is started until it is found.</summary>
+    /// <summary>
+    /// Whether the peer's database was rolled back while the peer was down. It counts as lost, but is restarted until
+    /// the rollback is detected.
+    /// </summary>
     public bool IsOld { get; set; }
 
-    /// <summary>The file beside the silo; null: there is none.</summary>
+    /// <summary>The durability marker file, or <see langword="null"/> if there is none.</summary>
     public StorageWitness? File { get; set; }
 
-    /// <summary>Its database's history has gone on from where its file last saw it.</summary>
+    /// <summary>Whether the database's history continues from the position in the durability marker.</summary>
     public bool IsVouchedFor => File is { } file && Database.Moment.Continues(file.Moment);
 
-    /// <summary>The highest feature level of the program that its next process runs.</summary>
+    /// <summary>The highest feature level that the peer's next process supports.</summary>
     public required int ProgramLevel { get; set; }
 
-    /// <summary>The highest feature level of the programs that it has run.</summary>
+    /// <summary>The highest feature level that any of the peer's processes has supported.</summary>
     public int HighestLevelRun { get; private set; }
 
-    /// <summary>Down on purpose for now; nobody starts it.</summary>
+    /// <summary>Whether the peer is deliberately kept down and must not be restarted.</summary>
     public bool IsHeldDown { get; set; }
 
     public int Starts { get; private set; }
 
-    /// <summary>Starts a process that activates the peer, beside those that may still run.</summary>
+    /// <summary>Starts a process that activates the peer. Existing processes keep running.</summary>
     public void Start()
     {
         var process = new PeerProcess(world, this, ++Starts, _random.Fork());
@@ -99,12 +107,12 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
         world.Links?.Died(this);
     }
 
-    /// <summary>The peer has stopped by itself; its silo lives on, and the links with it.</summary>
+    /// <summary>Removes a process whose peer has stopped. Its silo and the silo's links stay up.</summary>
     public void Remove(PeerProcess process)
     {
         process.Kill();
         Processes.Remove(process);
-        world.Trace.Add($"peer {Id}: process {process.Number} is gone");
+        world.Trace.Add($"peer {Id}: process {process.Number} has exited");
     }
 
     public void CrashAll()
@@ -113,7 +121,10 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
             Crash(process);
     }
 
-    /// <summary>Which process a message reaches is the host's business: usually the newest, sometimes an older, or both.</summary>
+    /// <summary>
+    /// Delivers a message to one of the peer's processes, as a host might. It usually reaches the newest process, and
+    /// sometimes an older one or both.
+    /// </summary>
     public void Deliver(Envelope envelope, bool fromNewest)
     {
         if (Processes.Count == 0)
@@ -135,7 +146,7 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
             Processes[^1].Receive(envelope);
     }
 
-    /// <summary>The process that a client's connection to this silo ends at.</summary>
+    /// <summary>Returns the process that a client's connection to this silo reaches.</summary>
     public PeerProcess? Reached(bool forRead) => Processes.Count == 0 ? null
         : world.IsSplitByAge ? Processes[_random.Chance(forRead ? 0.5 : 0.05) ? 0 : ^1]
         : _random.Chance(0.7) ? Processes[^1]

@@ -6,7 +6,7 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>Executes one process's storage effects, as the real shell does, and posts what became of them.</summary>
+/// <summary>Executes one process's storage effects as the real host does, and posts their outcomes.</summary>
 internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess process, Prng random)
 {
     private const long RetryMinUs = 50_000;
@@ -19,7 +19,7 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
 
     public void Activate()
     {
-        // Before the activation: the file of a process that follows names a later one.
+        // Read the marker before activating, because a later process could write a later epoch to it.
         StorageWitness? file = peer.File;
         Database.Activate(peer.Key, answer => Activated(answer, file));
     }
@@ -63,12 +63,15 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
             actions.Add(() => Reactivate(request, RetryMinUs));
     }
 
-    /// <summary>By renaming: the old one or the new one is there, whatever happens meanwhile.</summary>
+    /// <summary>
+    /// Writes the durability marker atomically, like a file rename, so either the old or the new contents survive a
+    /// crash.
+    /// </summary>
     private void Record(StorageWitness witness) => world.Events.After(random.Skewed(100, 30_000), () =>
     {
         if (!process.IsAlive)
             return;
-        // Two processes of one peer have a folder each; what the newer one has written counts.
+        // Two processes of one peer have separate folders, and the newer process's marker is the one that counts.
         if (peer.File is null || peer.File.Mark.Epoch <= witness.Mark.Epoch)
             peer.File = witness;
         world.Events.After(random.Between(50, 500), () => process.Post(machine => machine.WitnessRecorded(witness.Mark)));

@@ -5,14 +5,14 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Who confirms that the cluster stays with the new version of the program: at some time, perhaps too early, and then again
-/// and again until the group agrees.
+/// Simulates an operator who confirms the upgrade to the new version. The first attempt can be too early, and it is
+/// retried until the group accepts it.
 /// </summary>
 internal sealed class UpgradeConfirmer(World world, Prng random)
 {
     private bool _isOver;
 
-    /// <summary>The highest feature level that the group may have.</summary>
+    /// <summary>The highest feature level that the group is allowed to have.</summary>
     public int Confirmed { get; private set; } = world.Scenario.FirstLevel;
 
     public void Begin()

@@ -8,7 +8,7 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>Everything there is in one run.</summary>
+/// <summary>All components of one simulation run.</summary>
 internal sealed class World
 {
     private const long FirstUnixMs = 1_700_000_000_000;
@@ -23,14 +23,16 @@ internal sealed class World
 
     public required Happenings Happenings { get; init; }
 
-    /// <summary>For scheduling: how long a process takes to get its turn.</summary>
+    /// <summary>The random stream for scheduling delays.</summary>
     public required Prng Scheduling { get; init; }
 
     public required SimulatedNetwork Network { get; init; }
 
     public required InvariantSet Invariants { get; init; }
 
-    /// <summary>Those that have left too. By ascending id; place i of the network is peer i + 1.</summary>
+    /// <summary>
+    /// All peers, including those that have left, ordered by ID. Network position i belongs to peer i + 1.
+    /// </summary>
     public List<SimulatedPeer> Peers { get; } = [];
 
     public List<SimulatedDatabase> Databases { get; } = [];
@@ -41,41 +43,51 @@ internal sealed class World
 
     public UpgradeConfirmer Upgrade { get; set; } = null!;
 
-    /// <summary>Null: there are no guests, and no access policy.</summary>
+    /// <summary>The source of access policies, or <see langword="null"/> if the scenario has no guests.</summary>
     public AccessOfficer? Access { get; set; }
 
-    /// <summary>Null: no program has jobs.</summary>
+    /// <summary>The job deployments, or <see langword="null"/> if the scenario has no jobs.</summary>
     public JobDeployments? Jobs { get; set; }
 
-    /// <summary>The time of day.</summary>
+    /// <summary>The true wall-clock time.</summary>
     public long UnixMs => FirstUnixMs + (Events.NowUs / 1000);
 
-    /// <summary>Null: the host is one without links, and tells nobody of a silo's death.</summary>
+    /// <summary>
+    /// The links between silos, or <see langword="null"/> for a host that has no links and does not report silo
+    /// failures.
+    /// </summary>
     public SiloLinks? Links { get; set; }
 
     /// <summary>
-    /// Old processes hear old ones alone, and new ones new ones: as where two halves of a hosting cluster each believe the
-    /// other to be dead.
+    /// Whether old and new processes communicate only among themselves, as when two halves of a hosting cluster each
+    /// consider the other dead.
     /// </summary>
     public bool IsSplitByAge { get; set; }
 
-    /// <summary>Told once, of the next snapshot that leaves a leader: who sends it, and to whom.</summary>
+    /// <summary>
+    /// A one-time callback for the next snapshot that a leader sends. It receives the sender and the recipient.
+    /// </summary>
     public Action<PeerProcess, SimulatedPeer>? SnapshotSent { get; set; }
 
-    /// <summary>Null: it does not exist yet.</summary>
+    /// <summary>Returns a peer, or <see langword="null"/> if it does not exist yet.</summary>
     public SimulatedPeer? PeerOf(PeerId id) => id.Value <= Peers.Count ? Peers[(int)id.Value - 1] : null;
 
-    /// <summary>Of the group now, as far as anybody has applied.</summary>
+    /// <summary>
+    /// Returns the group's current members, according to the latest entry that any replica has applied.
+    /// </summary>
     public List<SimulatedPeer> Members() => [.. Invariants.Membership.Peers.Select(member => PeerOf(member.Id)!)];
 
-    /// <summary>The latest; null: nobody leads.</summary>
+    /// <summary>Returns the leader with the highest term, or <see langword="null"/> if there is no leader.</summary>
     public SimulatedPeer? Leader() => Members().Where(peer => peer.Newest is { IsLeader: true })
         .MaxBy(peer => peer.Newest!.Machine!.Raft.Term);
 
-    /// <summary>The network has a place for one more peer.</summary>
+    /// <summary>Whether the network has room for another peer.</summary>
     public bool HasPlace => Peers.Count < Scenario.PeersMax;
 
-    /// <summary>A member of the group whose storage can be trusted: at the end it must have and know everything.</summary>
+    /// <summary>
+    /// Returns whether a peer is a member with intact storage. Such a peer must be fully caught up at the end of the
+    /// run.
+    /// </summary>
     public bool IsSound(SimulatedPeer peer) => !peer.IsLost && Invariants.Membership.ConfState.Contains(peer.Id);
 
     public int PlaceOfClient(int client) => Scenario.PeersMax + client;

@@ -12,7 +12,9 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>Makes the world that a scenario describes, bootstrapped as rule 1 says, with nothing running yet.</summary>
+/// <summary>
+/// Builds the world for a scenario. The group is bootstrapped according to rule 1, and no process is running yet.
+/// </summary>
 internal static class WorldBuilder
 {
     private static readonly Term FirstTerm = new(1);
@@ -57,14 +59,17 @@ internal static class WorldBuilder
         return world;
     }
 
-    /// <summary>A peer that is to join: its row is made before it is proposed, and knows nothing (rule 1).</summary>
+    /// <summary>
+    /// Creates a peer that will join the group. Its row has an empty state and is created before the addition is
+    /// proposed (rule 1).
+    /// </summary>
     public static SimulatedPeer AddPeer(World world, Prng random, PeerRecord record)
     {
         GroupMembership membership = world.Invariants.Membership;
         var bytes = new ArrayBufferWriter<byte>();
         CoordinationState.CreateBlank(membership.ClusterId, membership.Group).WriteSnapshot(bytes);
         SimulatedPeer peer = AddPeer(world, random, record, default, index: 0, Term.Zero, bytes.WrittenMemory);
-        // A backup of a peer that knows nothing is the furthest that its storage can go back.
+        // A backup of an empty peer allows the furthest possible rollback.
         if (random.Chance(0.5))
             peer.Database.TakeBackup();
         return peer;
@@ -112,9 +117,9 @@ internal static class WorldBuilder
         database.Bootstrap(row);
         var peer = new SimulatedPeer(world, row.Key, database, DrawClock(world, random))
         {
-            // Whoever joins later is set up with the newest.
+            // A peer that joins later runs the newest version.
             ProgramLevel = world.Peers.Count < world.Scenario.Peers ? world.Scenario.FirstLevel : FeatureLevels.Known,
-            // Written before the row was made.
+            // The marker is written before the row is created.
             File = new StorageWitness(new StorageMark(record.StorageId, 0, 0), database.Moment),
         };
         world.Peers.Add(peer);

@@ -1,10 +1,10 @@
 namespace Coordinator.Simulation.Engine;
 
-/// <summary>
-/// Virtual real time, microseconds, and everything that will happen. Invariant: time never goes back, and what is due at
-/// the same time happens in the order in which it was asked for, and no second of it holds more events than a cluster in its
-/// right mind could cause: peers that answer each other without end would keep a run from ever ending.
-/// </summary>
+/// <summary>The virtual clock, in microseconds, and the queue of future events.</summary>
+/// <remarks>
+/// Time never moves backward, and events with the same time run in the order in which they were scheduled. The number
+/// of events per second is limited, because peers that respond to each other endlessly would keep a run from finishing.
+/// </remarks>
 internal sealed class EventQueue
 {
     private const long EventsPerSecondMax = 500_000;
@@ -23,8 +23,10 @@ internal sealed class EventQueue
     public void At(long timeUs, Action action) =>
         _events.Enqueue(action, new Moment(Math.Max(NowUs, timeUs), _sequence++));
 
-    /// <summary>Runs what is due until <paramref name="timeUs"/>, or until <paramref name="done"/> says so.</summary>
-    /// <returns>Whether <paramref name="done"/> ended it.</returns>
+    /// <summary>
+    /// Runs events until <paramref name="timeUs"/>, or until <paramref name="done"/> returns <see langword="true"/>.
+    /// </summary>
+    /// <returns>Whether <paramref name="done"/> ended the run.</returns>
     public bool RunUntil(long timeUs, Func<bool>? done = null)
     {
         while (_events.TryPeek(out _, out Moment next) && next.TimeUs <= timeUs)

@@ -1,6 +1,9 @@
 namespace Coordinator.Simulation.Engine;
 
-/// <summary>What a long enough run must have seen at least once: the effects of faults, and each interesting branch.</summary>
+/// <summary>
+/// The events that a sufficiently long simulation must cover at least once. They include the effects of faults and all
+/// interesting branches.
+/// </summary>
 internal enum Happening
 {
     // Network
@@ -133,7 +136,7 @@ internal enum Happening
     TooManyKeys,
     TooManyBoundKeys,
 
-    // Configuration and its past
+    // Configuration and history
     ConditionFailed,
     TransactionDone,
     TransactionDoneElse,
@@ -149,7 +152,7 @@ internal enum Happening
     ReadCompacted,
     ReadInFuture,
 
-    // Rights
+    // Access control
     AccessPolicyPut,
     RequestForbidden,
     WaitForbidden,
@@ -166,7 +169,7 @@ internal enum Happening
     RunOfReplacedSchedule,
     ScheduleStaysOut,
 
-    // Releases of settings, in seeds of their own
+    // Settings rollouts, which have their own seeds
     ReleasedToAll,
     ReleasePutOut,
     ReleasePublished,
@@ -180,7 +183,7 @@ internal enum Happening
     InstanceCaughtUpWithRelease,
     InstanceHadTwoReleases,
 
-    // Conclusions
+    // End of the run
     Healed,
     Converged,
     HistoryChecked,

@@ -2,7 +2,7 @@ using Coordinator.Simulation.Faults;
 
 namespace Coordinator.Simulation.Engine;
 
-/// <summary>How often each <see cref="Happening"/> happened, and each kind of fault.</summary>
+/// <summary>Counts the occurrences of each <see cref="Happening"/> and each kind of fault.</summary>
 internal sealed class Happenings
 {
     public static readonly Happening[] All = Enum.GetValues<Happening>();
@@ -28,7 +28,8 @@ internal sealed class Happenings
             _faults[i] += other._faults[i];
     }
 
-    /// <param name="ofReleases">What the seeds with releases are there for; otherwise all the rest.</param>
+    /// <summary>Returns the events that never occurred.</summary>
+    /// <param name="ofReleases">Whether to check the rollout events instead of all other events.</param>
     public IEnumerable<Happening> Missing(bool ofReleases = false) =>
         (ofReleases ? OfReleases : All.Except(OfReleases)).Where(happening => this[happening] == 0);
 

@@ -1,11 +1,11 @@
 namespace Coordinator.Simulation.Engine;
 
-/// <summary>Something happened that a rule rules out. Ends the run.</summary>
+/// <summary>The exception that ends a run when an invariant is violated.</summary>
 internal sealed class InvariantViolation(string invariant, string message, Exception? inner = null)
     : Exception($"{invariant}: {message}", inner)
 {
     public string Invariant { get; } = invariant;
 
-    /// <summary>Virtual time; the run that it ends sets it.</summary>
+    /// <summary>The virtual time of the violation, which the run sets.</summary>
     public long AtUs { get; set; }
 }

@@ -1,6 +1,8 @@
 namespace Coordinator.Simulation.Engine;
 
-/// <summary>When an event happens. The sequence number breaks ties, so that the order never depends on a heap's inside.</summary>
+/// <summary>
+/// The time of an event. The sequence number breaks ties, so the order never depends on the heap's implementation.
+/// </summary>
 internal readonly record struct Moment(long TimeUs, long Sequence) : IComparable<Moment>
 {
     public int CompareTo(Moment other)

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Engine;
 
 /// <summary>
-/// One machine's monotonic clock: its rate is slightly off, it stands still while the machine is suspended, and where a
-/// machine is broken it jumps.
+/// One machine's monotonic clock. It drifts slightly, stops while the machine is suspended, and can jump on a faulty
+/// machine.
 /// </summary>
 internal sealed class NodeClock(EventQueue events, double rate, long offsetUs)
 {
@@ -21,7 +21,7 @@ internal sealed class NodeClock(EventQueue events, double rate, long offsetUs)
         }
     }
 
-    /// <summary>How long real time needs for the clock to go on by this much.</summary>
+    /// <summary>Returns the real time that it takes this clock to advance by a duration.</summary>
     public long RealDuration(long localUs) => (long)Math.Ceiling(localUs / Rate);
 
     public void Suspend()

@@ -3,8 +3,9 @@ using System.Numerics;
 namespace Coordinator.Simulation.Engine;
 
 /// <summary>
-/// xoshiro256** seeded by splitmix64: the only source of chance, the same on every machine and runtime. Each part of a
-/// simulation has a stream of its own, so that one more draw in one part leaves the others as they were.
+/// The simulation's only source of randomness: xoshiro256** seeded by splitmix64, which is identical on every machine
+/// and runtime. Each part of the simulation has its own stream, so an extra draw in one part does not affect the
+/// others.
 /// </summary>
 internal sealed class Prng
 {
@@ -34,23 +35,23 @@ internal sealed class Prng
         return result;
     }
 
-    /// <summary>A stream of its own.</summary>
+    /// <summary>Creates an independent stream.</summary>
     public Prng Fork() => new(Next());
 
-    /// <summary>In [0, bound).</summary>
+    /// <summary>Returns a number in [0, bound).</summary>
     public long Below(long bound) => (long)Math.BigMul(Next(), (ulong)bound, out _);
 
     public int Below(int bound) => (int)Below((long)bound);
 
-    /// <summary>In [low, high], both included.</summary>
+    /// <summary>Returns a number in [low, high].</summary>
     public long Between(long low, long high) => low + Below(high - low + 1);
 
     public bool Chance(double probability) => Fraction() < probability;
 
-    /// <summary>In [0, 1).</summary>
+    /// <summary>Returns a number in [0, 1).</summary>
     public double Fraction() => (Next() >> 11) * (1.0 / (1UL << 53));
 
-    /// <summary>Between the bounds, small values far more often than large ones.</summary>
+    /// <summary>Returns a number between the bounds, strongly biased toward small values.</summary>
     public long Skewed(long low, long high)
     {
         double x = Fraction();

@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Simulation.Engine;
 
 /// <summary>
-/// What happened, a line an event, and a hash over all lines. Two runs of one seed must agree in every byte. Off, it
-/// costs nothing: the line is not even built.
+/// Records one line per event and a hash of all lines. Two runs with the same seed must produce identical traces. If
+/// tracing is disabled, lines are not even formatted.
 /// </summary>
 internal sealed class Trace(EventQueue events, TextWriter? output, bool hashed)
 {

@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>Another value under a key, with all else as it was: what no revision has done.</summary>
+/// <summary>Replaces a key's value without creating a revision or changing its metadata.</summary>
 internal static class AlteredRecord
 {
     public static void Put(CoordinationState state, string key, ByteString value)

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Network;
 
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>Makes the planned faults happen, starts again what has gone down, and mends everything in the end.</summary>
+/// <summary>Injects the planned faults, restarts crashed peers, and heals all faults at the end.</summary>
 internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> plan, Prng random)
 {
     private bool _isOver;
@@ -25,7 +25,7 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
         world.Jobs?.Begin();
     }
 
-    /// <summary>No new faults, all old ones mended; what was lost stays lost.</summary>
+    /// <summary>Stops injecting faults and heals the active ones. Lost storage stays lost.</summary>
     public void Heal()
     {
         _isOver = true;
@@ -48,7 +48,8 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
         foreach (SimulatedPeer peer in world.Peers)
         {
             peer.IsHeldDown = false;
-            // Too few entries came for a check to find it: in a group at rest nothing more would.
+            // Too few entries were written for a state check to detect the problem, and an idle group would write no
+            // more.
             if (peer.IsAltered || peer.IsDamaged)
                 peer.CrashAll();
             peer.Clock.Resume();
@@ -59,12 +60,13 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
             client.Wake();
     }
 
-    /// <summary>As systemd or an orchestrator: what is down is started again after a moment.</summary>
+    /// <summary>Restarts crashed peers after a short delay, like systemd or an orchestrator.</summary>
     private void Supervise()
     {
         foreach (SimulatedPeer peer in world.Peers)
         {
-            // Nobody starts what a backup has been restored under; that a row is missing shows only when it is tried.
+            // A lost peer is normally not restarted, unless it still has to detect the loss. A missing row is detected
+            // only by a start attempt.
             bool isUnfound = peer is { IsFound: false } and ({ IsOld: true } or { IsDamaged: true }) || (peer is { IsAltered: true, IsFound: false } && !_isOver);
             bool isStartable = !peer.IsRetired && (!peer.IsLost || isUnfound || (peer.IsEmptied && random.Chance(0.2)));
             if (peer.Newest is null && isStartable && !peer.IsHeldDown)
@@ -90,6 +92,6 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
         if (new InjectedFault(world, new Prng(fault.Seed)).TryHappen(fault.Kind))
             world.Happenings.Count(fault.Kind);
         else
-            world.Trace.Add($"fault {fault.Number}: nothing to strike");
+            world.Trace.Add($"fault {fault.Number}: no target");
     }
 }

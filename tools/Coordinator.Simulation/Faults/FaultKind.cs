@@ -1,22 +1,25 @@
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>What can be made to go wrong.</summary>
+/// <summary>The kinds of faults that can be injected.</summary>
 internal enum FaultKind
 {
     CrashAtOnce,
     CrashBetweenEffects,
     LongOutage,
     RollingRestart,
-    /// <summary>A process stands still while its machine's clock goes on.</summary>
+    /// <summary>A process pauses while its machine's clock keeps running.</summary>
     Pause,
 
-    /// <summary>A machine sleeps: its monotonic clock stands still as well.</summary>
+    /// <summary>A machine sleeps, and its monotonic clock stops too.</summary>
     Suspend,
 
-    /// <summary>No healthy Linux does that to its monotonic clock; a replica waits until time is where it was.</summary>
+    /// <summary>
+    /// The monotonic clock jumps backward, which never happens on a healthy Linux system. A replica waits until the
+    /// clock catches up.
+    /// </summary>
     ClockJumpBack,
 
-    /// <summary>As where a virtual machine is given the time that it has missed.</summary>
+    /// <summary>The monotonic clock jumps forward, as when a virtual machine is credited with missed time.</summary>
     ClockJumpAhead,
 
     DuplicateActivation,
@@ -45,24 +48,30 @@ internal enum FaultKind
     WallClockSet,
     RowAltered,
 
-    /// <summary>A backup is restored, or a standby that lags takes over, under a silo that is down or dies of it.</summary>
+    /// <summary>
+    /// A backup is restored or a lagging standby takes over, while the silo is down or crashes as a result.
+    /// </summary>
     DatabaseBackInTime,
 
-    /// <summary>A database that answers nothing for a time, to nobody, and then goes on.</summary>
+    /// <summary>A database stops responding to all clients for a while and then resumes.</summary>
     DatabaseStalled,
 
-    /// <summary>A standby takes over that has everything: another timeline, and nothing is lost.</summary>
+    /// <summary>A fully synchronized standby takes over. The timeline changes, but no data is lost.</summary>
     DatabaseFailedOver,
 
-    /// <summary>A page of what a peer stores can't be read any more.</summary>
+    /// <summary>A page of a peer's storage becomes unreadable.</summary>
     PageDamaged,
 
-    /// <summary>A silo takes no new connections, from clients or from others; or only some can't connect to it.</summary>
+    /// <summary>A silo stops accepting new connections from all or some clients and silos.</summary>
     ConnectionsRefused,
 
-    /// <summary>A client gives up a write, and the bytes of its closed connection arrive after its next write.</summary>
+    /// <summary>
+    /// A client cancels a write, and the data from its closed connection arrives after its next write.
+    /// </summary>
     LateWrite,
 
-    /// <summary>A client cancels a downgrade, and the bytes of its closed connection arrive after it has the lock again.</summary>
+    /// <summary>
+    /// A client cancels a downgrade, and the data from its closed connection arrives after it has reacquired the lock.
+    /// </summary>
     LateDowngrade,
 }

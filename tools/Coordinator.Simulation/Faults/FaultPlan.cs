@@ -4,12 +4,12 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Faults;
 
 /// <summary>
-/// All faults of a run, drawn before it begins. Invariant: what a fault's number stands for depends on the seed alone, never
-/// on what is left out of the run.
+/// Generates all faults of a run before it starts. A fault's number depends only on the seed, not on which faults are
+/// omitted from the run.
 /// </summary>
 internal static class FaultPlan
 {
-    /// <summary>The kinds that every run with faults meets, in addition to those of its scenario.</summary>
+    /// <summary>The kinds that occur in every run with faults, in addition to those of its scenario.</summary>
     public static readonly FaultKind[] LateBytes = [FaultKind.LateWrite, FaultKind.LateDowngrade];
 
     public static IReadOnlyList<PlannedFault> Draw(Scenario scenario, Prng random)

@@ -7,10 +7,15 @@ using Google.Protobuf;
 
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>Stored rows that somebody has changed by hand, checksums included: only a comparison of states can tell.</summary>
+/// <summary>
+/// Tampers with stored rows and their checksums, so that only a state comparison can detect the change.
+/// </summary>
 internal sealed partial class InjectedFault
 {
-    /// <summary>Alters what one peer stores while it is down. Once in a run, and it counts as a lost peer.</summary>
+    /// <summary>
+    /// Tampers with one peer's storage while it is down. This happens at most once per run, and the peer counts as
+    /// lost.
+    /// </summary>
     private bool TryAlter(SimulatedPeer peer)
     {
         bool mayAlter = world.IsSound(peer) && !world.Peers.Exists(other => other.IsAltered) && IsMinority([peer]);
@@ -18,7 +23,7 @@ internal sealed partial class InjectedFault
             return false;
         if (!(random.Chance(0.5) ? TryAlterEntry(peer, row) || TryAlterSnapshot(row) : TryAlterSnapshot(row)))
             return false;
-        world.Trace.Add($"peer {peer.Id}: what it stores is altered");
+        world.Trace.Add($"peer {peer.Id}: storage is tampered with");
         peer.IsLost = true;
         peer.IsAltered = true;
         peer.CrashAll();
@@ -26,8 +31,8 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// One that it has yet to apply again, and that all others hold as committed: an altered entry that a leader hands on is
-    /// the log for whoever gets it, and no hash can tell.
+    /// Tampers with an entry that the peer will reapply and that all other peers have stored as committed. If a leader
+    /// replicated a tampered entry, the recipients would accept it and no hash could detect it.
     /// </summary>
     private bool TryAlterEntry(SimulatedPeer peer, SimulatedRow row)
     {
@@ -68,12 +73,12 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Only what no command looks at: otherwise an altered leader would decide other than the log does, and answer so, until
-    /// it is found. Reads that it answers are told to nobody.
+    /// Returns whether a key's value affects no command. A tampered leader would otherwise return results that differ
+    /// from the log until it is detected. Its read responses are suppressed.
     /// </summary>
     private static bool MayAlter(string key) => key.StartsWith(KeyFamilies.Plain, StringComparison.Ordinal);
 
-    /// <summary>The same length: nothing else in the row gives it away.</summary>
+    /// <summary>Flips one bit and keeps the length, so that nothing else in the row reveals the change.</summary>
     private ByteString Altered(ByteString value)
     {
         byte[] bytes = value.ToByteArray();

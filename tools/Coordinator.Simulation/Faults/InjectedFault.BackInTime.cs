@@ -4,8 +4,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Faults;
 
 /// <summary>
-/// Databases that go back in time with nobody running who would remember. Only where a witness survives: the file beside the
-/// silo, or what another voter has stored; what nobody has seen can't be found, and no rule claims so.
+/// Rolls back a database while none of its peers is running. This is done only if the durability marker or another
+/// voter's storage has evidence of the later state. No rule promises to detect a rollback without evidence.
 /// </summary>
 internal sealed partial class InjectedFault
 {
@@ -19,17 +19,19 @@ internal sealed partial class InjectedFault
         if (!filesSee && !othersSee)
             return false;
         bool losesFile = othersSee && (!filesSee || random.Chance(0.5)) && random.Chance(0.5);
-        // On the timeline that it had the database vouches for itself, unless its file is gone or has seen more.
+        // On an unchanged timeline, the database would look intact unless the marker is missing or has recorded later
+        // writes.
         bool newTimeline = !filesSee || random.Chance(0.5);
         foreach (SimulatedPeer peer in peers)
         {
-            world.Trace.Add($"peer {peer.Id}: its database goes back in time; {(losesFile ? "its file is lost" : $"the file: {peer.File}")}");
+            world.Trace.Add($"peer {peer.Id}: database is rolled back; {(losesFile ? "the marker is lost" : $"marker: {peer.File}")}");
             peer.CrashAll();
             peer.IsLost = peer.IsOld = true;
             if (losesFile)
                 peer.File = null;
         }
-        // Those who know more are away, or have to remember it over a restart: then the others' word must not be enough.
+        // Partition or restart the peers that have the evidence. Responses from the remaining peers must then not be
+        // sufficient.
         if (!filesSee || losesFile)
             peers.ForEach(peer => Hinder(peer, [.. world.Peers.Where(other => Sees(other, peer))]));
         database.Restore(newTimeline);
@@ -60,7 +62,10 @@ internal sealed partial class InjectedFault
 
     private bool OthersSee(SimulatedPeer peer) => world.Peers.Exists(other => Sees(other, peer));
 
-    /// <summary>And has it stored, so that a restart doesn't take it.</summary>
+    /// <summary>
+    /// Returns whether another voter has persisted a sighting beyond the peer's backup, so that the evidence survives a
+    /// restart.
+    /// </summary>
     private bool Sees(SimulatedPeer other, SimulatedPeer peer) =>
         peer.Database.FindInBackup(peer.Key) is { } backup && other.Database != peer.Database && IsVoter(other)
         && other.Database.Find(other.Key)!.Sightings.Any(sighting =>

@@ -37,7 +37,8 @@ internal sealed partial class InjectedFault
     private bool TrySetWallClock(LibraryClient client)
     {
         long stepUs = random.Between(1_000, WallClockStepMaxUs);
-        // A machine that sleeps and is then set back would hide the sleep from both of its clocks: no rule covers that.
+        // Never set back the clock of a machine that sleeps. That would hide the sleep from both clocks, which no rule
+        // covers.
         client.StepWallClock(client.Sleeps || random.Chance(0.3) ? stepUs : -stepUs);
         return true;
     }

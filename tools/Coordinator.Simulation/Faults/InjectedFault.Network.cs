@@ -44,7 +44,10 @@ internal sealed partial class InjectedFault
         }
     }
 
-    /// <summary>It is heard and hears nobody: what it proposes may be committed by its successor, after it has given up.</summary>
+    /// <summary>
+    /// Blocks all peer messages to the leader, but not from it. Its successor can commit its proposals after it has
+    /// timed them out.
+    /// </summary>
     private void Deafen(SimulatedPeer leader, long durationUs)
     {
         foreach (SimulatedPeer other in world.Peers.Where(other => other != leader))
@@ -57,7 +60,7 @@ internal sealed partial class InjectedFault
         bool[] isLeft = new bool[network.Places];
         for (int place = 0; place < network.Places; place++)
             isLeft[place] = random.Chance(0.5);
-        // A partition has two sides: whatever was drawn, two neighbours are on different ones.
+        // Ensure that both sides are non-empty by putting two adjacent nodes on different sides.
         int alone = random.Below(network.Places);
         isLeft[alone] = !isLeft[(alone + 1) % network.Places];
         for (int from = 0; from < network.Places; from++)
@@ -70,7 +73,9 @@ internal sealed partial class InjectedFault
         }
     }
 
-    /// <summary>Each peer reaches its neighbours alone; of three, where all are neighbours, the next one alone.</summary>
+    /// <summary>
+    /// Lets each peer reach only its neighbors. With three peers, all are neighbors, so each reaches only the next one.
+    /// </summary>
     private void CutRing(SimulatedNetwork network)
     {
         long durationUs = Duration();

@@ -34,7 +34,8 @@ internal sealed partial class InjectedFault
             case FaultKind.ClockJumpBack:
                 peer.Clock.Jump(-random.Skewed(1_000, 5_000_000));
                 return true;
-            // A leader's clock that runs ahead shortens leases, by an election time-out at the most: rule 11 bears no more.
+            // Skip leaders. A forward jump of a leader's clock can shorten leases by up to an election timeout, which
+            // rule 11 permits.
             case FaultKind.ClockJumpAhead when !peer.Processes.Exists(process => process.IsLeader):
                 peer.Clock.Jump(random.Skewed(1_000, 30_000_000));
                 return true;
@@ -72,7 +73,9 @@ internal sealed partial class InjectedFault
         Events.After(random.Between(2_000, 20_000) * 1_000, () => peer.IsHeldDown = false);
     }
 
-    /// <summary>All peers are taken over at once, and the old processes go on among themselves.</summary>
+    /// <summary>
+    /// Starts a new process for every peer at once, while the old processes keep communicating among themselves.
+    /// </summary>
     private void SplitByAge()
     {
         world.IsSplitByAge = true;
@@ -84,7 +87,9 @@ internal sealed partial class InjectedFault
         Events.After(random.Between(500, 8_000) * 1_000, () => world.IsSplitByAge = false);
     }
 
-    /// <summary>A leader that sleeps through its succession, and wakes cut off from whoever could tell it.</summary>
+    /// <summary>
+    /// Pauses a leader until it has been replaced, and keeps it partitioned from the other peers when it resumes.
+    /// </summary>
     private void MakeStale(SimulatedPeer leader)
     {
         long pausedUs = Scenario.Options.ElectionTimeoutUs * random.Between(1, 6);
@@ -95,14 +100,14 @@ internal sealed partial class InjectedFault
         }
         else
         {
-            // What a quorum has said to it by then waits in its inbox, with the reads that it is asked for meanwhile.
+            // The quorum's responses then wait in its inbox, together with the reads that arrive during the pause.
             leader.Newest?.PauseInReadRound(pausedUs, () => Events.After(random.Skewed(1_000, 100_000), () => Isolate(leader, pausedUs * 2)));
         }
     }
 
     /// <summary>
-    /// One leader after another is lost soon after it was elected, and comes back: so entries of several terms lie on some
-    /// peers and not on others (figure 8 of the Raft paper).
+    /// Crashes or isolates each leader soon after its election. Entries of several terms then exist on only some peers
+    /// (figure 8 of the Raft paper).
     /// </summary>
     private void Churn(int rounds)
     {
@@ -118,7 +123,7 @@ internal sealed partial class InjectedFault
         Events.After(random.Between(1, 2 * Scenario.Options.ElectionTimeoutUs), () => Churn(rounds - 1));
     }
 
-    /// <summary>The next snapshot arrives, but its sender is gone before the receiver's slow database has taken it in.</summary>
+    /// <summary>Crashes the sender of a snapshot before the receiver's slow database has stored it.</summary>
     private void LoseLeaderInSnapshot(PeerProcess leader, SimulatedPeer receiver)
     {
         long electionTimeoutUs = Scenario.Options.ElectionTimeoutUs;
@@ -134,8 +139,8 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Leaders change, and what replaces the tails of those before is lost on some peers while others commit it: so a peer's
-    /// state gets ahead of its stored log, which holds other entries at those indexes.
+    /// Changes leaders while some peers lose the writes that replace their old log tails. A peer's state then gets
+    /// ahead of its stored log, which has other entries at those indexes.
     /// </summary>
     private void LoseTailReplacements()
     {
@@ -163,7 +168,10 @@ internal sealed partial class InjectedFault
         Events.After(random.Between(500, 4_000) * 1_000, () => RollingRestart(index + 1));
     }
 
-    /// <summary>The new version, mostly; back to the old one only while the group's level has not been raised (rule 25).</summary>
+    /// <summary>
+    /// Chooses the version for a restart, usually the new one. A downgrade is possible only while the group's level has
+    /// not been raised (rule 25).
+    /// </summary>
     private int NextProgramLevel(SimulatedPeer peer)
     {
         bool mayGoBack = Scenario.FirstLevel < FeatureLevels.Known && peer.ProgramLevel == FeatureLevels.Known
@@ -171,7 +179,7 @@ internal sealed partial class InjectedFault
         return mayGoBack && random.Chance(0.3) ? Scenario.FirstLevel : FeatureLevels.Known;
     }
 
-    /// <summary>The machine sleeps: its clock stands still while real time goes on.</summary>
+    /// <summary>Suspends a machine, whose clock stops while real time continues.</summary>
     private void Suspend(SimulatedPeer peer)
     {
         long durationUs = Duration();

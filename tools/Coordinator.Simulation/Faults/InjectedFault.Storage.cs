@@ -56,12 +56,14 @@ internal sealed partial class InjectedFault
         }
     }
 
-    /// <summary>It counts as lost, but goes on until it loads its storage again.</summary>
+    /// <summary>
+    /// Damages a peer's storage. The peer counts as lost, but keeps running until it next loads its storage.
+    /// </summary>
     private bool TryDamage(SimulatedPeer peer)
     {
         if (!world.IsSound(peer) || !IsMinority([peer]) || peer.Database.Find(peer.Key) is not { } row)
             return false;
-        world.Trace.Add($"peer {peer.Id}: a page of what it stores is damaged");
+        world.Trace.Add($"peer {peer.Id}: a storage page is damaged");
         row.IsDamaged = peer.IsLost = peer.IsDamaged = true;
         if (random.Chance(0.5))
             peer.CrashAll();
@@ -81,8 +83,9 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// A minority at most, and only where a single activation runs that will notice: what comes back from the past with
-    /// nobody to remember the present can't be told from an honest database, and no rule claims so.
+    /// Returns whether a database can lose data. Only a minority can be affected, and each affected peer needs exactly
+    /// one running activation to detect the loss. Without that, a rollback is undetectable, and no rule promises
+    /// otherwise.
     /// </summary>
     private bool MayLose(SimulatedDatabase database)
     {
@@ -91,12 +94,13 @@ internal sealed partial class InjectedFault
             && peers.TrueForAll(peer => peer is { IsLost: false, Processes: [{ Machine.Service: Replica.ServiceState.Running }] });
     }
 
-    /// <summary>Together with what is lost already.</summary>
+    /// <summary>Returns whether these peers and the peers that are already lost form a minority.</summary>
     private bool IsMinority(List<SimulatedPeer> peers)
     {
         if (!world.Operator.IsIdle || world.Invariants.Membership.ConfState.VotersOutgoing.Count > 0)
             return false;
-        // A peer whose file doesn't vouch for its storage needs the word of all others; and one that is old must be found.
+        // A peer whose marker cannot vouch for its storage needs responses from all other voters, and an earlier
+        // rollback must be detected first.
         if (world.Peers.Exists(peer => (world.IsSound(peer) && !peer.IsVouchedFor) || peer is { IsOld: true, IsFound: false }))
             return false;
         IReadOnlyList<Raft.PeerId> voters = world.Invariants.Membership.ConfState.Voters;

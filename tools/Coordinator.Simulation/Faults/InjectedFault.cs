@@ -4,8 +4,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Faults;
 
 /// <summary>
-/// A fault that happens, now and for as long as it lasts; its choices are its own. Invariant: the storage of a minority at
-/// most is ever lost, so the group can always be healed.
+/// Injects one fault, with its own random stream. At most a minority of the voters ever loses its storage, so the group
+/// can always recover.
 /// </summary>
 internal sealed partial class InjectedFault(World world, Prng random)
 {
@@ -15,7 +15,9 @@ internal sealed partial class InjectedFault(World world, Prng random)
 
     private bool IsOver => Events.NowUs >= Scenario.SafetyUs;
 
-    /// <summary>False: there was nothing for it to strike, and nothing has changed.</summary>
+    /// <summary>
+    /// Injects the fault. Returns <see langword="false"/> and changes nothing if there is no suitable target.
+    /// </summary>
     public bool TryHappen(FaultKind kind) => kind switch
     {
         FaultKind.CrashAtOnce or FaultKind.CrashBetweenEffects or FaultKind.LongOutage or FaultKind.RollingRestart
@@ -42,6 +44,9 @@ internal sealed partial class InjectedFault(World world, Prng random)
 
     private SimulatedPeer? LeadingPeer() => world.Peers.Find(peer => peer.Processes.Exists(process => process.IsLeader));
 
-    /// <summary>Short ones mostly: a fault that outlasts an election is no more interesting for being longer.</summary>
+    /// <summary>
+    /// Returns a duration that is usually short, because a fault gains nothing from lasting much longer than an
+    /// election.
+    /// </summary>
     private long Duration() => random.Skewed(20_000, 12_000_000);
 }

@@ -2,8 +2,10 @@ using System.Globalization;
 
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>One occurrence of a fault. Its number names it in a run that leaves others out.</summary>
-/// <param name="Seed">Of its own choices, so that leaving one fault out changes no other.</param>
+/// <summary>One occurrence of a fault. Its number identifies it in a run that omits other faults.</summary>
+/// <param name="Seed">
+/// The seed for the fault's own choices, so that omitting one fault does not affect the others.
+/// </param>
 internal sealed record PlannedFault(int Number, long AtUs, FaultKind Kind, ulong Seed)
 {
     public override string ToString() =>

@@ -6,7 +6,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Simulation.Histories;
 
-/// <summary>What clients did with configuration keys, as they saw it. Serializable reads promise less, and are no part of it.</summary>
+/// <summary>
+/// Records the clients' operations on configuration keys as the clients observed them. Serializable reads are excluded,
+/// because they are not linearizable.
+/// </summary>
 internal sealed class ConfigHistory(EventQueue events)
 {
     private readonly RequestRecorder<ConfigInput, ConfigOutput> _requests = new(events);
@@ -63,7 +66,9 @@ internal sealed class ConfigHistory(EventQueue events)
         _ => new ConfigInput.Delete(delete.Key),
     };
 
-    /// <summary>Of transactions those of one key, with one compare for equality and at most one operation a branch.</summary>
+    /// <summary>
+    /// Converts a transaction if it has one key, one equality comparison and at most one operation per branch.
+    /// </summary>
     private static ConfigInput.Transact? InputOf(Transaction transaction)
     {
         if (transaction is not { Compares: [{ Relation: CompareRelation.Equal } compare], Then.Count: <= 1, Else.Count: <= 1 })
@@ -88,7 +93,7 @@ internal sealed class ConfigHistory(EventQueue events)
         _ => null,
     };
 
-    /// <summary>Null: it says nothing of the key.</summary>
+    /// <summary>Converts a result, or returns <see langword="null"/> if it reveals nothing about the key.</summary>
     private static ConfigOutput? OutputOf(ConfigInput input, CommandResult result) => (input, result.Error) switch
     {
         (_, ErrorCode.ConditionFailed) => new ConfigOutput.Differed(),
@@ -102,7 +107,7 @@ internal sealed class ConfigHistory(EventQueue events)
     private static ConfigOutput.Transacted OutputOf(ConfigInput.Transact transaction, CommandResult result)
     {
         bool isThen = result.Outcome == Outcome.Done;
-        // A repeat is told no more than the branch and the revision.
+        // The response to a retry contains only the branch and the revision.
         ConfigOutput? told = ((isThen ? transaction.Then : transaction.Else), result.Operations) switch
         {
             (ConfigAction.Get, [{ Entry: { } entry }]) => FoundIn(entry),
@@ -124,6 +129,6 @@ internal sealed class ConfigHistory(EventQueue events)
 
     private static ConfigOutput.Found FoundIn(ConfigEntry entry) => new(TextOf(entry.Value), entry.Version, entry.ModifyRevision);
 
-    /// <summary>Without what only makes it long.</summary>
+    /// <summary>Returns a value without its padding.</summary>
     private static string TextOf(ByteString value) => value.ToStringUtf8().TrimEnd('x');
 }

@@ -5,8 +5,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Simulation.Histories;
 
 /// <summary>
-/// What clients did with locks, as they saw it: acquires, releases, looks; withdrawals, which cancels bring about; and the
-/// ends of sessions, once for each lock that the session has asked for.
+/// Records the clients' lock operations as the clients observed them. These are acquires, releases, reads, withdrawals
+/// caused by cancellations, and a session end for each lock that the session requested.
 /// </summary>
 internal sealed class LockHistory(EventQueue events)
 {
@@ -55,7 +55,7 @@ internal sealed class LockHistory(EventQueue events)
             case Command.OperationOneofCase.AcquireLock when IsPlain(command.AcquireLock.Kind, command.AcquireLock.Name):
                 AcquireEnded(_asked[(command.SessionId, command.RequestId)], result);
                 break;
-            // A cancel tells how its acquire ended. One that found neither wait nor holding tells nothing.
+            // A cancellation reports how its acquire ended, unless it found neither a wait nor a grant.
             case Command.OperationOneofCase.CancelWait when result.Error == ErrorCode.Ok && FindAsked(command) is { } asked:
                 AcquireEnded(asked, result);
                 break;
@@ -95,7 +95,7 @@ internal sealed class LockHistory(EventQueue events)
             case Outcome.NotAcquired:
                 _requests.Answered(asked.Acquire, new LockOutput.NotAcquired());
                 break;
-            // With a token: the grant came first, and a withdrawal gave it back.
+            // A token means that the lock was granted first and the withdrawal released it.
             case Outcome.Cancelled when result.Token != 0:
                 _requests.Answered(asked.Acquire, new LockOutput.Granted(result.Token));
                 _requests.Answered(asked.Withdrawal, new LockOutput.Released(result.Token));
@@ -107,14 +107,14 @@ internal sealed class LockHistory(EventQueue events)
             case Outcome.None when result is { Error: ErrorCode.LockAlreadyHeld, Token: not 0 }:
                 _requests.Answered(asked.Acquire, new LockOutput.AlreadyHeld(result.Token));
                 break;
-            // Without a token the session was only waiting for it, by another request.
+            // Without a token, the session was only waiting for the lock in another request.
             case Outcome.None when result.Error is ErrorCode.LockAlreadyHeld or ErrorCode.TooManyWaiters or ErrorCode.TooManyHoldings:
                 _requests.HadNoEffect(asked.Acquire);
                 break;
         }
     }
 
-    /// <summary>Of a lock that is only ever held exclusively: the model knows no others.</summary>
+    /// <summary>Returns whether a lock is only ever held exclusively. The model supports no other locks.</summary>
     private static bool IsPlain(HoldingKind kind, string name) =>
         kind == HoldingKind.Lock && !name.StartsWith("rw/", StringComparison.Ordinal);
 
@@ -128,7 +128,9 @@ internal sealed class LockHistory(EventQueue events)
         return found;
     }
 
-    /// <param name="Acquire">The command, which stands for the acquire; its cancels have a request of their own in common.</param>
+    /// <param name="Acquire">
+    /// The command that identifies the acquire. All of its cancellations share one separate withdrawal operation.
+    /// </param>
     private sealed record AskedLock(string Name, Command Acquire)
     {
         public object Withdrawal { get; } = new();

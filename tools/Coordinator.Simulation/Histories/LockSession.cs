@@ -3,8 +3,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Simulation.Histories;
 
 /// <summary>
-/// The end of a session as the locks see it that it has asked for. Invariant: a lock's end of the session is invoked once
-/// the session may end and has asked for the lock, and returns when the session is known to have ended.
+/// Records the end of a session once for each lock that it requested. Each such operation is invoked when the session
+/// could have ended, and returns when the session is known to have ended.
 /// </summary>
 internal sealed class LockSession(long id)
 {
@@ -32,7 +32,7 @@ internal sealed class LockSession(long id)
 
     public void HasEnded(RequestRecorder<LockInput, LockOutput> requests)
     {
-        // Sooner than it could: then the service has broken its word, and this is when it shows.
+        // If the session ended earlier than allowed, invoking the end only now exposes the violation.
         MayEnd(requests);
         _hasEnded = true;
         foreach (LockEnd end in _locks)

@@ -3,11 +3,11 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Simulation.Histories;
 
-/// <summary>
-/// A history by the requests that clients make. Invariant: a request is one operation however often it is sent: its first
-/// sending invokes it, its first final answer ends it, and all else is passed over (rule 14). One that is never answered
-/// stays pending for ever.
-/// </summary>
+/// <summary>Builds a history from client requests.</summary>
+/// <remarks>
+/// A request is one operation no matter how often it is sent. The first attempt invokes it, the first final response
+/// completes it, and everything else is ignored (rule 14). A request without a response stays pending forever.
+/// </remarks>
 internal sealed class RequestRecorder<TInput, TOutput>(EventQueue events)
     where TInput : class
     where TOutput : class
@@ -19,7 +19,8 @@ internal sealed class RequestRecorder<TInput, TOutput>(EventQueue events)
 
     public IReadOnlyList<HistoryEvent<TInput, TOutput>> History => _recorder.History();
 
-    /// <param name="request">Whatever stands for the request: one object, whose identity counts.</param>
+    /// <summary>Records an attempt.</summary>
+    /// <param name="request">An object that identifies the request by reference.</param>
     public void Sent(int client, object request, TInput input)
     {
         if (!_operations.ContainsKey(request))

@@ -7,8 +7,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A key that is bound to a session ends in the entry that ends the session: no replica has it after that, and nobody reads
-/// it from a later state. That all of a session's keys end in one revision is part of <see cref="RevisionsRiseByOne"/>.
+/// Checks that a bound key is deleted by the entry that ends its session. No replica has the key afterward, and no
+/// client reads it from a later state. <see cref="RevisionsRiseByOne"/> checks that all of a session's keys are deleted
+/// in one revision.
 /// </summary>
 internal sealed class BoundKeysEndWithSession : Invariant
 {
@@ -33,7 +34,7 @@ internal sealed class BoundKeysEndWithSession : Invariant
         foreach (ConfigEntry entry in answer.Entries)
         {
             bool isOver = _endIndex.TryGetValue(entry.SessionId, out long endIndex) && endIndex <= answer.Position.Index;
-            Require(!isOver, () => $"client {client.Number} reads {entry.Key} at {answer.Position.Index}, its session {entry.SessionId} ended at {endIndex}");
+            Require(!isOver, () => $"client {client.Number} read {entry.Key} at {answer.Position.Index}, but the key's session {entry.SessionId} ended at {endIndex}");
         }
     }
 
@@ -44,7 +45,7 @@ internal sealed class BoundKeysEndWithSession : Invariant
         foreach (EndedSession ended in entry.SessionsEnded)
         {
             IReadOnlySet<string> keys = process.Machine!.State.Config.KeysOf(ended.SessionId);
-            Require(keys.Count == 0, () => $"peer {process.Peer} has {string.Join(' ', keys)} of session {ended.SessionId}, which ended at {entry.Index}");
+            Require(keys.Count == 0, () => $"peer {process.Peer} still has the keys {string.Join(' ', keys)} of session {ended.SessionId}, which ended at {entry.Index}");
         }
     }
 }

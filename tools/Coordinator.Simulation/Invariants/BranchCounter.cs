@@ -9,7 +9,7 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Checks nothing: counts the branches that a run has been through.</summary>
+/// <summary>Counts the branches that a run has covered. It checks no invariant.</summary>
 internal sealed class BranchCounter(Happenings happenings)
 {
     private readonly Dictionary<(PeerId To, long Index), Term> _snapshotsSent = [];

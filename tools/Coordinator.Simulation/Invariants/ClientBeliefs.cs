@@ -4,8 +4,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Mutual exclusion as clients see it: at no moment do two of them believe to hold the same lock, as long as each keeps
-/// to its deadline (rule 13); and tokens that clients get on one lock increase (rule 18).
+/// Checks mutual exclusion from the clients' point of view. Two clients that respect their deadlines never believe that
+/// they hold the same lock at the same time (rule 13), and the tokens of a lock increase (rule 18).
 /// </summary>
 internal sealed class ClientBeliefs
 {
@@ -14,11 +14,11 @@ internal sealed class ClientBeliefs
 
     public void Begin(string name, SimulatedClient client, long token)
     {
-        Require(!_tokens.TryGetValue(name, out long last) || last < token, () => $"token {token} of {name} after {last}");
+        Require(!_tokens.TryGetValue(name, out long last) || last < token, () => $"{name} was granted with token {token} after token {last}");
         Continue(name, client, token);
     }
 
-    /// <summary>Again, of a client that has acted on nothing for a while.</summary>
+    /// <summary>Records that a client relies on a lock again after a period of inactivity.</summary>
     public void Continue(string name, SimulatedClient client, long token)
     {
         Require(
@@ -26,7 +26,7 @@ internal sealed class ClientBeliefs
             () => $"client {client.Number} holds {name} with token {token} while client {other.Client.Number} holds it with {other.Token}");
         Require(
             !_tokens.TryGetValue(name, out long last) || last <= token,
-            () => $"client {client.Number} still holds {name} with token {token} after {last}");
+            () => $"client {client.Number} still holds {name} with token {token} after token {last} was granted");
         _tokens[name] = token;
         _holders.Add(name, (client, token));
     }

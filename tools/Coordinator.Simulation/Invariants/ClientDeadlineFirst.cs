@@ -5,7 +5,7 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>When a session expires, its client's own deadline has passed: the client was first to stop (rule 13).</summary>
+/// <summary>Checks that a client's own deadline has passed by the time its session expires (rule 13).</summary>
 internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
 {
     private readonly Dictionary<long, SessionBelief> _sessions = [];
@@ -27,7 +27,7 @@ internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
         }
     }
 
-    /// <summary>A sleeping client believes in nothing; it must not begin again with what ended meanwhile.</summary>
+    /// <summary>Checks that a client that wakes does not rely on a session that expired while it slept.</summary>
     public override void ClientWoke(SimulatedClient client)
     {
         foreach (SessionBelief session in _expired)
@@ -39,5 +39,5 @@ internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
 
     private void RequireOver(SessionBelief session) => Require(
         !session.IsAlive(),
-        () => $"session {session.Id} has expired by {events.NowUs} µs, client {session.Client.Number} still believes in it");
+        () => $"session {session.Id} has expired by {events.NowUs} µs, but client {session.Client.Number} still considers it alive");
 }

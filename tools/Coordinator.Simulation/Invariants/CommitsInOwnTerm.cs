@@ -5,14 +5,14 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A leader moves its commit index only to entries of its own term; older ones are committed with them (Raft §5.4.2,
-/// figure 8): an older term's entry on a quorum can still be overwritten.
+/// Checks that a leader advances its commit index only to entries of its own term, which commits earlier entries
+/// indirectly. An entry of an earlier term can still be overwritten even if a quorum has it (Raft §5.4.2, figure 8).
 /// </summary>
 internal sealed class CommitsInOwnTerm : Invariant
 {
     private readonly Dictionary<PeerProcess, (Term Term, long Commit)> _leaders = [];
 
-    protected override string Name => "commits in the own term";
+    protected override string Name => "leader commits only its own term";
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {

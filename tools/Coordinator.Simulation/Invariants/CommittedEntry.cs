@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>One entry of the group's history, and what came of applying it.</summary>
+/// <summary>One entry of the group's history and the results of applying it.</summary>
 internal sealed class CommittedEntry
 {
     public required Entry Entry { get; init; }
@@ -21,13 +21,18 @@ internal sealed class CommittedEntry
 
     public required HoldingEnded[] HoldingsEnded { get; init; }
 
-    /// <summary>Of the state after it; null: only a replica whose storage was altered has applied it yet.</summary>
+    /// <summary>
+    /// The state hash after this entry, or <see langword="null"/> if only a replica with tampered storage has applied
+    /// it so far.
+    /// </summary>
     public ulong? Hash { get; set; }
 
-    /// <summary>The membership that it made; null: it left it as it was.</summary>
+    /// <summary>The resulting membership, or <see langword="null"/> if the entry did not change it.</summary>
     public required GroupMembership? Membership { get; init; }
 
-    /// <summary>The term of the replica that applied it first: it was committed in this term or an earlier one.</summary>
+    /// <summary>
+    /// The term of the replica that applied the entry first. The entry was committed in this term or an earlier one.
+    /// </summary>
     public required Term AppliedInTerm { get; init; }
 
     public required long AppliedAtUs { get; init; }

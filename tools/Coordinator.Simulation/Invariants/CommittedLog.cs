@@ -1,6 +1,6 @@
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>The group's history as first applied by any replica. Invariant: contiguous, and it only grows.</summary>
+/// <summary>The group's history as first applied by any replica. It is contiguous and append-only.</summary>
 internal sealed class CommittedLog(long baseIndex)
 {
     private readonly List<CommittedEntry> _entries = [];
@@ -11,7 +11,10 @@ internal sealed class CommittedLog(long baseIndex)
 
     public CommittedEntry? Last => _entries.Count > 0 ? _entries[^1] : null;
 
-    /// <summary>Null: not committed, as far as known, or part of the bootstrap.</summary>
+    /// <summary>
+    /// Returns an entry, or <see langword="null"/> if it is not known to be committed or precedes the bootstrap
+    /// snapshot.
+    /// </summary>
     public CommittedEntry? Find(long index) =>
         index > BaseIndex && index <= LastIndex ? _entries[(int)(index - BaseIndex - 1)] : null;
 

@@ -7,8 +7,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// What is committed is durable on a quorum at that moment, what is answered is in the history, and at the end every
-/// replica has all of it.
+/// Checks that a committed entry is durable on a quorum when it is committed, that every response refers to the
+/// history, and that every replica has the whole history at the end.
 /// </summary>
 internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : Invariant
 {
@@ -18,23 +18,24 @@ internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : 
     {
         World now = world();
         PeerId[] durable = [.. now.Peers.Where(peer => peer.IsLost || Holds(peer.Database.Find(peer.Key), entry)).Select(peer => peer.Id)];
-        // What a leader commits together with a change of membership, the earlier membership's quorum has committed.
+        // Entries that are committed together with a membership change were committed by the previous membership's
+        // quorum.
         Require(
             IsQuorum(now.Invariants.Membership.ConfState, durable) || IsQuorum(now.Invariants.EarlierMembership.ConfState, durable),
-            () => $"entry {entry.Index} of term {entry.Entry.Term} was applied, and is durable on {string.Join(' ', durable)}");
+            () => $"entry {entry.Index} of term {entry.Entry.Term} was applied, but is durable only on {string.Join(' ', durable)}");
     }
 
     public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer) =>
         Require(
             answer.Result.Error != ErrorCode.Ok || answer.Position.Index <= log.LastIndex,
-            () => $"client {client.Number} was answered at {answer.Position.Index}, the history ends at {log.LastIndex}");
+            () => $"client {client.Number} received a response at index {answer.Position.Index}, but the history ends at {log.LastIndex}");
 
     public override void AtEnd(World world)
     {
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
-                Require(machine.State.AppliedIndex == log.LastIndex, () => $"peer {peer.Id} has applied {machine.State.AppliedIndex} of {log.LastIndex}");
+                Require(machine.State.AppliedIndex == log.LastIndex, () => $"peer {peer.Id} has applied index {machine.State.AppliedIndex}, but the history ends at {log.LastIndex}");
         }
     }
 

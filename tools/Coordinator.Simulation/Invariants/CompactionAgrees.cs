@@ -7,8 +7,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// What may still be read is decided by the log alone: after the same entry it is the same on every replica, and a
-/// compaction by hand is refused only if it is done already or in the future (rule 22).
+/// Checks that the compacted revision depends only on the log, so that it is the same on every replica after each
+/// entry. A manual compaction is rejected only if its revision is already compacted or is in the future (rule 22).
 /// </summary>
 internal sealed class CompactionAgrees(CommittedLog log, ConfigLedger ledger) : Invariant
 {
@@ -21,7 +21,7 @@ internal sealed class CompactionAgrees(CommittedLog log, ConfigLedger ledger) : 
         ErrorCode expected = compact.Revision > ledger.Revision ? ErrorCode.RevisionInFuture
             : compact.Revision <= ledger.Compacted ? ErrorCode.Compacted
             : ErrorCode.Ok;
-        Require(entry.Result.Error == expected, () => $"entry {entry.Index} compacts to {compact.Revision}: {entry.Result.Error} instead of {expected}");
+        Require(entry.Result.Error == expected, () => $"entry {entry.Index} compacts to {compact.Revision}: expected {expected}, but got {entry.Result.Error}");
     }
 
     public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
@@ -36,6 +36,6 @@ internal sealed class CompactionAgrees(CommittedLog log, ConfigLedger ledger) : 
             return;
         long kept = state.Config.History.CompactedRevision;
         long expected = ledger.CompactedAt(state.AppliedIndex);
-        Require(kept == expected, () => $"peer {process.Peer} is compacted up to {kept} after {state.AppliedIndex}, by the log it is {expected}");
+        Require(kept == expected, () => $"peer {process.Peer} has compacted up to {kept} after entry {state.AppliedIndex}, but the log implies {expected}");
     }
 }

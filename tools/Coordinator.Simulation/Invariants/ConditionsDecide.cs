@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A conditional put or delete is done exactly if the key is as expected at its place in the log.</summary>
+/// <summary>
+/// Checks that a conditional put or delete is executed if and only if its condition holds at its position in the log.
+/// </summary>
 internal sealed class ConditionsDecide(ConfigLedger ledger) : Invariant
 {
     protected override string Name => "conditions decide";
@@ -26,7 +28,7 @@ internal sealed class ConditionsDecide(ConfigLedger ledger) : Invariant
             return;
         Require(
             entry.Result.Error == ErrorCode.ConditionFailed != isMet,
-            () => $"entry {entry.Index} comes to {entry.Result.Error}, its condition is {(isMet.Value ? "met" : "not met")}: {command}");
+            () => $"entry {entry.Index} has the result {entry.Result.Error}, but its condition is {(isMet.Value ? "met" : "not met")}: {command}");
     }
 
     private bool IsMet(string key, long? version, long? revision)

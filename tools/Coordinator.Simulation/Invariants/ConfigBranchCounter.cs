@@ -4,13 +4,13 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Checks nothing: counts what the log did to the configuration.</summary>
+/// <summary>Counts the configuration branches that a run has covered. It checks no invariant.</summary>
 internal sealed class ConfigBranchCounter(ConfigLedger ledger, Happenings happenings)
 {
     private readonly Dictionary<(long Session, long Request), Term> _transactions = [];
     private long _compacted = ledger.Compacted;
 
-    /// <summary>Of each entry, before the ledger of holdings takes it over.</summary>
+    /// <summary>Counts an entry. Call this before the holding ledger processes the entry.</summary>
     public void Committed(CommittedEntry entry, bool isNew)
     {
         foreach ((string key, ConfigVersion version) in ledger.LastChanges)

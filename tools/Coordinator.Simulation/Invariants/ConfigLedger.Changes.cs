@@ -4,7 +4,10 @@ namespace Coordinator.Simulation.Invariants;
 
 internal sealed partial class ConfigLedger
 {
-    /// <summary>What a watcher is to be told of the revisions from one up to another, which is not included.</summary>
+    /// <summary>
+    /// Returns the events that a watcher must receive for the revisions from <paramref name="from"/> up to but
+    /// excluding <paramref name="to"/>.
+    /// </summary>
     public IEnumerable<ConfigEvent> Changes(WatchConfig watch, long from, long to) =>
         WatchedKeys(watch).SelectMany(key => Versions(key)
                 .Where(version => version.Revision >= from && version.Revision < to)
@@ -21,7 +24,7 @@ internal sealed partial class ConfigLedger
                 Previous = watch.WithPrevious ? AtRevision(change.Key, change.Version.Revision - 1)?.Entry : null,
             });
 
-    /// <summary>The last revision that changed what is watched; 0: none.</summary>
+    /// <summary>Returns the last revision that changed a watched key, or 0 if there is none.</summary>
     public long LastChange(WatchConfig watch) =>
         WatchedKeys(watch).Select(key => _keys[key][^1].Revision).DefaultIfEmpty().Max();
 

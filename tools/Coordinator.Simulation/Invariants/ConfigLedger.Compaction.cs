@@ -2,13 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>What may still be read: by command, and by the number, the age in log time and the bytes of what is kept.</summary>
+/// <summary>
+/// Models compaction, both by command and by the limits on the history's count, age in log time and size.
+/// </summary>
 internal sealed partial class ConfigLedger
 {
     private readonly Queue<(long Revision, long LogTimeUs, long Bytes)> _kept = new();
     private long _keptBytes;
 
-    /// <summary>The oldest revision that can be read now.</summary>
+    /// <summary>The oldest revision that can currently be read.</summary>
     public long Compacted { get; private set; } = baseIndex;
 
     private void Keep(string key, ConfigEntry? before)

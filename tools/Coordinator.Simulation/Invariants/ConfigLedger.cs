@@ -4,68 +4,69 @@ using Coordinator.Replica.State;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// All keys and all that they ever were, worked out from the committed entries in the plainest way there is: a second
-/// opinion on the configuration, which forgets nothing. Invariant: one revision for each entry's command and for each
-/// session's end that changes something.
+/// A simple reference model of the configuration, computed from the committed entries. It retains every version of
+/// every key. Each command and each session end that changes something creates one revision.
 /// </summary>
 internal sealed partial class ConfigLedger(StateSettings settings, long baseIndex)
 {
     private readonly long _baseIndex = baseIndex;
     private readonly SortedDictionary<string, List<ConfigVersion>> _keys = new(StringComparer.Ordinal);
 
-    // After each entry, the first one of the bootstrap.
+    // The revision and compacted revision after each entry, starting with the bootstrap state.
     private readonly List<(long Revision, long Compacted)> _after = [(baseIndex, baseIndex)];
     private long _index = baseIndex;
     private long _logTimeUs;
 
     public long Revision { get; private set; } = baseIndex;
 
-    /// <summary>The time of day, as the entries tell it.</summary>
+    /// <summary>The wall-clock time according to the entries.</summary>
     public long UnixMs { get; private set; }
 
-    /// <summary>Those that the last entry made.</summary>
+    /// <summary>The changes that the last entry made.</summary>
     public List<(string Key, ConfigVersion Version)> LastChanges { get; } = [];
 
-    /// <summary>The revision that the last entry's command made; 0: none.</summary>
+    /// <summary>The revision that the last entry's command created, or 0 if it created none.</summary>
     public long LastRevisionOfCommand { get; private set; }
 
-    /// <summary>Told of each command about configuration that is executed, before the ledger takes it over.</summary>
+    /// <summary>Called for each executed configuration command before the ledger applies it.</summary>
     public Action? Executing { get; set; }
 
-    /// <summary>The present one; null: it does not exist.</summary>
+    /// <summary>Returns a key's current entry, or <see langword="null"/> if the key does not exist.</summary>
     public ConfigEntry? Find(string key) => _keys.TryGetValue(key, out List<ConfigVersion>? versions) ? versions[^1].Entry : null;
 
-    /// <summary>The present keys with the prefix.</summary>
+    /// <summary>Returns the existing keys with a prefix.</summary>
     public IEnumerable<string> Keys(string prefix) => AllKeys(prefix).Where(key => Find(key) is not null);
 
-    /// <summary>With those that were once.</summary>
+    /// <summary>Returns the keys with a prefix, including deleted keys.</summary>
     public IEnumerable<string> AllKeys(string prefix) => _keys.Keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal));
 
-    /// <summary>All that the key ever was, oldest first.</summary>
+    /// <summary>Returns all versions of a key, oldest first.</summary>
     public IEnumerable<ConfigVersion> Versions(string key) => _keys.TryGetValue(key, out List<ConfigVersion>? versions) ? versions : [];
 
     public ConfigVersion? AtIndex(string key, long index) => Last(key, version => version.Index <= index);
 
     public ConfigVersion? AtRevision(string key, long revision) => Last(key, version => version.Revision <= revision);
 
-    /// <param name="index">0: before anything was answered.</param>
+    /// <summary>Returns the revision after an entry.</summary>
+    /// <param name="index">The entry's index, or 0 for the time before any response.</param>
     public long RevisionAt(long index) => _after[(int)Math.Max(0, index - _baseIndex)].Revision;
 
-    /// <summary>The oldest revision that could be read after the entry.</summary>
+    /// <summary>Returns the oldest revision that could be read after an entry.</summary>
     public long CompactedAt(long index) => _after[(int)(index - _baseIndex)].Compacted;
 
-    /// <param name="isNew">The command had not been executed by an earlier entry.</param>
+    /// <summary>Applies an entry to the ledger.</summary>
+    /// <param name="isNew">Whether no earlier entry has executed the same request.</param>
     public void Follow(CommittedEntry entry, bool isNew)
     {
         LastChanges.Clear();
         LastRevisionOfCommand = 0;
         _index = entry.Index;
         _logTimeUs = Math.Max(_logTimeUs, entry.Entry.Stamp);
-        // Clocks differ; only one that is far behind was set back.
+        // Clocks differ slightly, so only a time that is far behind counts as a clock that was set back.
         long toldMs = entry.Command?.UnixMs ?? 0;
         if (toldMs > UnixMs || (toldMs > 0 && toldMs < UnixMs - CoordinationState.ClocksDifferMs))
             UnixMs = toldMs;
-        // What the stamp made due ends before the command (rule 10).
+        // Sessions that the timestamp expires end before the command runs (rule 10).
         EndSessions(entry, isDue: true);
         if (isNew && entry.Command is { } command && ConfigCommands.Knows(command.OperationCase)
             && HoldingLedger.IsExecuted(entry.Result.Error) && !HoldingLedger.IsForbidden(entry.Result.Error)

@@ -2,12 +2,12 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>What one command would make of the ledger's keys, as one revision. Invariant: the ledger stays as it was.</summary>
+/// <summary>Computes the changes that one command would make as one revision, without modifying the ledger.</summary>
 internal sealed class ConfigTrial(ConfigLedger ledger, long sessionId)
 {
     private readonly SortedDictionary<string, ConfigEntry?> _changes = new(StringComparer.Ordinal);
 
-    /// <summary>By key; null: it is deleted.</summary>
+    /// <summary>The new entry for each changed key, or <see langword="null"/> for a deletion.</summary>
     public IReadOnlyDictionary<string, ConfigEntry?> Changes => _changes;
 
     public static bool Holds(Transaction transaction, ConfigLedger ledger) =>
@@ -49,7 +49,10 @@ internal sealed class ConfigTrial(ConfigLedger ledger, long sessionId)
         return true;
     }
 
-    /// <summary>Keys that are bound to a session, now or then, are left to it.</summary>
+    /// <summary>
+    /// Rolls back a prefix. Keys that are currently bound to a session are unchanged, and formerly bound values are not
+    /// restored.
+    /// </summary>
     public void RollBack(string prefix, long revision)
     {
         foreach (string key in ledger.AllKeys(prefix).ToList())

@@ -2,6 +2,6 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>What an entry made of a key. Invariant: those of one key rise in revision, and never fall in index.</summary>
-/// <param name="Entry">Null: it was deleted.</param>
+/// <summary>One version of a key. A key's versions have increasing revisions and non-decreasing indexes.</summary>
+/// <param name="Entry">The key's entry, or <see langword="null"/> if the key was deleted.</param>
 internal sealed record ConfigVersion(long Index, long Revision, long UnixMs, ConfigEntry? Entry);

@@ -7,8 +7,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Replicas whose storage is whole have the same contents at each check; what a check lays down is their hash; and a
-/// replica that had another one is quarantined when it applies that (rule 9).
+/// Checks that replicas with intact storage have the same contents at each state check, and that the verified hash is
+/// theirs. A replica with a different hash must be quarantined when it applies that result (rule 9).
 /// </summary>
 internal sealed class DivergenceIsFound : Invariant
 {
@@ -16,7 +16,7 @@ internal sealed class DivergenceIsFound : Invariant
     private readonly Dictionary<PeerProcess, (long Applied, long Index, ulong Hash)> _altered = [];
     private readonly HashSet<PeerProcess> _mustGo = [];
 
-    protected override string Name => "a divergence is found";
+    protected override string Name => "divergence is detected";
 
     public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
     {
@@ -29,22 +29,22 @@ internal sealed class DivergenceIsFound : Invariant
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects) => Require(
         !_mustGo.Contains(process) || process.Machine!.Service == ServiceState.Quarantined,
-        () => $"peer {process.Peer} has applied the proof that its state is not the others', and goes on");
+        () => $"peer {process.Peer} applied the proof that its state differs from the majority's, but is not quarantined");
 
     private void Agree(PeerProcess process, long index, CheckState check)
     {
         ulong contents = process.Machine!.State.ContentsHash();
         Require(
             _hashes.TryAdd(index, contents) || _hashes[index] == contents,
-            () => $"peer {process.Peer} has other contents at {index}");
+            () => $"peer {process.Peer} has different contents at {index}");
         Require(
             check.VerifiedIndex == 0 || (_hashes.TryGetValue(check.VerifiedIndex, out ulong right) && right == check.VerifiedHash),
-            () => $"entry {index} lays down a wrong hash of the state at {check.VerifiedIndex}");
+            () => $"entry {index} verifies a wrong hash for the state at {check.VerifiedIndex}");
     }
 
     private void Follow(PeerProcess process, long index, CheckState? check)
     {
-        // A gap: a snapshot has replaced the state, and what was remembered of the one before is gone with it.
+        // A gap means that a snapshot replaced the state, which also discards the previous marker.
         bool goesOn = _altered.TryGetValue(process, out (long Applied, long Index, ulong Hash) marker) && marker.Applied == index - 1;
         marker = goesOn ? marker with { Applied = index } : (index, 0, 0);
         if (check is not null)

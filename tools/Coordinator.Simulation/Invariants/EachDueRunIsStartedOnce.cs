@@ -7,9 +7,12 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Each due run of a job is started once, or again as its holder or an operator has said; one at a time, under the schedule that is in force, and
-/// never before a silo's clock shows its time. Nothing else is refused, and whoever follows a job is told at once what has changed.
+/// Checks that each due run of a job is started once, and again only as its holder or an operator requested.
 /// </summary>
+/// <remarks>
+/// Runs do not overlap, use the current schedule, and never start before a silo's clock has reached their time. No
+/// other start is rejected, and a job's followers are notified of changes immediately.
+/// </remarks>
 internal sealed class EachDueRunIsStartedOnce : Invariant
 {
     private readonly HoldingLedger _ledger;
@@ -40,7 +43,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
         {
             Require(
                 run.DueUnixMs <= _world().Jobs!.LatestClockMs || _jobs.All.Any(job => job.Run is { Token: var token, IsAskedFor: true } && token == entry.Index),
-                () => $"entry {entry.Index} starts a run that no silo's clock has come to: {command}");
+                () => $"entry {entry.Index} starts a run whose due time no silo's clock has reached: {command}");
         }
         if (process.Owner.IsAltered)
             return;
@@ -56,7 +59,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
                 continue;
             Require(
                 JobQueries.Changes(process.Machine!.State, observed, nowUs: 0, bytesMax: 1) is null,
-                () => $"peer {process.Peer} has told session {observed.SessionId} nothing of what has changed since {observed.SeenIndex}");
+                () => $"peer {process.Peer} did not report the job changes since {observed.SeenIndex} to session {observed.SessionId}");
         }
     }
 

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Every leader of every election and all that each has published, by the entry that made it so.</summary>
+/// <summary>
+/// Records every leader of every election and each value that it published, with the index of the corresponding entry.
+/// </summary>
 internal sealed class ElectionLedger(HoldingLedger holdings)
 {
     private static readonly ElectionState Nobody = new();
@@ -26,12 +28,14 @@ internal sealed class ElectionLedger(HoldingLedger holdings)
     public ElectionState Now(string election) =>
         _elections.TryGetValue(election, out List<(long Index, ElectionState State)>? states) ? states[^1].State : Nobody;
 
-    /// <summary>After the entry.</summary>
+    /// <summary>Returns an election's state after an entry.</summary>
     public ElectionState At(string election, long index) =>
         _elections.GetValueOrDefault(election, []).FindLast(known => known.Index <= index).State ?? Nobody;
 
-    /// <summary>The first entry, of those from this one on, after which it was so; the last one before it counts too.</summary>
-    /// <returns>Null: it never was so since.</returns>
+    /// <summary>
+    /// Returns the first index at or after <paramref name="index"/> at which an election had the given state.
+    /// </summary>
+    /// <returns>The index, or <see langword="null"/> if the election has not had that state since.</returns>
     public long? FirstSince(string election, long index, ElectionState state)
     {
         List<(long Index, ElectionState State)> states = _elections.GetValueOrDefault(election, []);

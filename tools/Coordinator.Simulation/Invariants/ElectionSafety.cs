@@ -4,7 +4,9 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>At most one leader is elected in a term (Raft §5.2), and it is one activation.</summary>
+/// <summary>
+/// Checks that each term has at most one leader (Raft §5.2), and that this leader is a single activation.
+/// </summary>
 internal sealed class ElectionSafety : Invariant
 {
     private readonly Dictionary<Term, (PeerId Peer, long Epoch)> _leaders = [];

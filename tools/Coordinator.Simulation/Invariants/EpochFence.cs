@@ -4,8 +4,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// No write of an older activation lands after a newer one has committed, and none lands twice or out of its order
-/// (rule 3).
+/// Checks that no write of an older activation is committed after a newer activation, and that no write is committed
+/// twice or out of order (rule 3).
 /// </summary>
 internal sealed class EpochFence : Invariant
 {
@@ -20,9 +20,9 @@ internal sealed class EpochFence : Invariant
     public override void Landing(SimulatedRow before, PeerWrite write)
     {
         long newest = _epochs.GetValueOrDefault(write.Key);
-        Require(write.Epoch == newest, () => $"write {write.WriteSeq} of peer {write.Key}, activation {write.Epoch}, lands after activation {newest}");
+        Require(write.Epoch == newest, () => $"write {write.WriteSeq} of peer {write.Key} from activation {write.Epoch} was committed after activation {newest}");
         long last = _writes.GetValueOrDefault(write.Key);
-        Require(write.WriteSeq == last + 1 || last == 0, () => $"write {write.WriteSeq} of peer {write.Key} lands after write {last}");
+        Require(write.WriteSeq == last + 1 || last == 0, () => $"write {write.WriteSeq} of peer {write.Key} was committed after write {last}");
         _writes[write.Key] = write.WriteSeq;
     }
 }

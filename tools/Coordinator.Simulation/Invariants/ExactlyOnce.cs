@@ -5,8 +5,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A request is executed at most once however often it comes (rules 14 and 15): no value is written twice, a repeat answers
-/// with the first result, and what a client is told is what the log says.
+/// Checks that a request is executed at most once, no matter how often it arrives (rules 14 and 15). No value is
+/// written twice, a retry returns the first result, and every client response matches the log.
 /// </summary>
 internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
 {
@@ -27,12 +27,12 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
         if (isRepeat)
         {
             CommandResult first = _first[(command.SessionId, command.RequestId)];
-            Require(IsRepeatOf(first, result), () => $"entry {entry.Index} repeats request {command.RequestId} of session {command.SessionId}: {result}, was {first}");
+            Require(IsRepeatOf(first, result), () => $"entry {entry.Index} repeats request {command.RequestId} of session {command.SessionId} with the result {result}, but the first result was {first}");
         }
         else if (result.Error == ErrorCode.Ok)
         {
             foreach (string value in ValuesOf(command, result.Outcome))
-                Require(_revisionOfValue.TryAdd(value, result.Revision), () => $"entry {entry.Index} writes a second time what revision {_revisionOfValue[value]} wrote");
+                Require(_revisionOfValue.TryAdd(value, result.Revision), () => $"entry {entry.Index} writes a value that revision {_revisionOfValue[value]} already wrote");
         }
     }
 
@@ -45,16 +45,19 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
             return;
         Require(
             answer.Result.Error is ErrorCode.RequestIdStale or ErrorCode.MemberNotUpgraded || ledger.HasExecuted(command.SessionId, command.RequestId),
-            () => $"client {client.Number} is answered request {command.RequestId} of session {command.SessionId}, which the log doesn't hold: {answer.Result}");
+            () => $"client {client.Number} received a response to request {command.RequestId} of session {command.SessionId}, which is not in the log: {answer.Result}");
         if (_first.TryGetValue((command.SessionId, command.RequestId), out CommandResult? first))
-            Require(first.Equals(answer.Result) || IsRepeatOf(first, answer.Result), () => $"client {client.Number} is answered {answer.Result}, the log says {first}");
+            Require(first.Equals(answer.Result) || IsRepeatOf(first, answer.Result), () => $"client {client.Number} received {answer.Result}, but the log has {first}");
     }
 
     private static bool IsWrite(Command command) => command.OperationCase
         is Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.DeleteConfig
         or Command.OperationOneofCase.Transaction or Command.OperationOneofCase.RollBackConfig;
 
-    /// <summary>What a transaction found is told once.</summary>
+    /// <summary>
+    /// Compares a retry's result with the first result. A transaction's operation results are returned only the first
+    /// time.
+    /// </summary>
     private static bool IsRepeatOf(CommandResult first, CommandResult repeat)
     {
         if (first.Operations.Count == 0)

@@ -17,7 +17,7 @@ internal sealed class FifoGrants(HoldingLedger ledger) : Invariant
         ObservedClaim? passed = claim.View.Waiting
             .TakeWhile(ahead => ahead.WaitIndex != claim.WaitIndex && !IsBlockedBy(ahead, claim.SessionId))
             .FirstOrDefault(ahead => !Yields(ahead));
-        Require(passed is null, () => $"entry {index} grants {claim}; before it waits {passed}");
+        Require(passed is null, () => $"entry {index} grants {claim} ahead of the earlier waiter {passed}");
     }
 
     private bool Yields(ObservedClaim waiter) => ledger.CanBePassed(waiter)

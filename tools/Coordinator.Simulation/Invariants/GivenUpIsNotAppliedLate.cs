@@ -4,7 +4,10 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A write that its caller has given up is never applied after a later request of the same client (rule 30).</summary>
+/// <summary>
+/// Checks that a write that its caller has abandoned is never applied after a later request of the same client (rule
+/// 30).
+/// </summary>
 internal sealed class GivenUpIsNotAppliedLate(HoldingLedger ledger) : Invariant
 {
     private readonly HashSet<(long Session, long Request)> _superseded = [];

@@ -4,10 +4,13 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>However full a session's table of results is, it can release what it holds: others may wait for just that.</summary>
+/// <summary>
+/// Checks that a session can release its grants no matter how full its request table is, because other sessions may be
+/// waiting for them.
+/// </summary>
 internal sealed class GivingBackPasses(HoldingLedger ledger) : Invariant
 {
-    protected override string Name => "what gives back gets through";
+    protected override string Name => "releases are never blocked";
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
@@ -18,6 +21,6 @@ internal sealed class GivingBackPasses(HoldingLedger ledger) : Invariant
         }
         ObservedClaim? held = ledger.View(release.Kind, release.Name).Holders.Find(
             holder => holder.SessionId == command.SessionId && (release.Token == 0 || release.Token == holder.Token));
-        Require(held is null, () => $"entry {entry.Index} refuses to release {held}");
+        Require(held is null, () => $"entry {entry.Index} rejects the release of {held}");
     }
 }

@@ -6,12 +6,14 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// When the log ends a holding because its time is over, its holder's own deadline has passed: whoever is granted it next is
-/// alone (rule 13). Of holdings of every kind, with all that share them, and of leases.
+/// Checks that a holder's own deadline has passed when the log expires its grant, so that the next holder is alone
+/// (rule 13). This covers all kinds of grants, all holds that share a grant, and leases.
 /// </summary>
 internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
 {
-    /// <summary>One entry may grant several names, with one token.</summary>
+    /// <summary>
+    /// The expired grants. The key includes the name, because one entry can grant several names with the same token.
+    /// </summary>
     private readonly HashSet<(HoldingKind Kind, string Name, long Session, long Token)> _over = [];
 
     protected override string Name => "the holder's deadline comes first";
@@ -23,7 +25,7 @@ internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
             RequireOver(client);
     }
 
-    /// <summary>A sleeping client believes in nothing; it must not begin again with what ended meanwhile.</summary>
+    /// <summary>Checks that a client that wakes does not rely on a grant that expired while it slept.</summary>
     public override void ClientWoke(SimulatedClient client)
     {
         if (client is LibraryClient library)
@@ -36,9 +38,9 @@ internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
         {
             Require(
                 !held.Request.Names.Any(name => _over.Contains((held.Request.Kind, name, held.Session.Id, held.Token))),
-                () => $"client {client.Number} still believes in {held.Name} with token {held.Token} of session {held.Session.Id}, which the log has ended");
+                () => $"client {client.Number} still relies on {held.Name} with token {held.Token} in session {held.Session.Id}, which has ended in the log");
         }
         foreach (Lease lease in client.BelievedLeases)
-            Require(!_over.Contains((HoldingKind.Lease, lease.Name, 0, lease.Id)), () => $"client {client.Number} still believes in lease {lease.Id} of {lease.Name}, which the log has ended");
+            Require(!_over.Contains((HoldingKind.Lease, lease.Name, 0, lease.Id)), () => $"client {client.Number} still relies on lease {lease.Id} of {lease.Name}, which has ended in the log");
     }
 }

@@ -8,12 +8,13 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Who uses the library hears of a holding that ended against his will, and of a request to let go, if the session lives
-/// on; and never of what was not so. Who observes a session is told at once, not when a progress mark is due.
+/// Checks that a library client with a live session is notified of involuntarily ended grants and of release requests,
+/// and receives no false notifications. A session watch must complete immediately, and not only at the next progress
+/// mark.
 /// </summary>
 internal sealed class HoldersAreTold(HoldingLedger ledger) : Invariant
 {
-    protected override string Name => "holders are told";
+    protected override string Name => "holders are notified";
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
@@ -22,17 +23,17 @@ internal sealed class HoldersAreTold(HoldingLedger ledger) : Invariant
             if (ticket.Watch.Session is not { } observed || page.Error != ErrorCode.Ok || page.Session is not null)
                 continue;
             long notice = process.Machine!.State.Sessions.Find(observed.SessionId)?.NoticeIndex ?? long.MaxValue;
-            Require(notice <= observed.SeenNotice, () => $"peer {process.Peer} has told nobody of session {observed.SessionId}'s notice {notice}");
+            Require(notice <= observed.SeenNotice, () => $"peer {process.Peer} did not report notice {notice} of session {observed.SessionId}");
         }
     }
 
     public override void HoldingLost(LibraryClient client, Holding holding) => Require(
         holding.Lifetime is not null || holding.GiveBackAt != TimeSpan.MaxValue || PartsOf(holding).Any(part => part is null),
-        () => $"client {client.Number} is told that {Describe(holding)} is lost, and it holds it");
+        () => $"client {client.Number} was notified that {Describe(holding)} is lost, but still holds it");
 
     public override void ReleaseAsked(LibraryClient client, Holding holding) => Require(
         PartsOf(holding).Any(part => part is null or { IsAsked: true }),
-        () => $"client {client.Number} is asked to let go of {Describe(holding)}, and nobody has");
+        () => $"client {client.Number} was asked to release {Describe(holding)}, but the log has no such request");
 
     public override string? Untold(World world)
     {
@@ -41,15 +42,18 @@ internal sealed class HoldersAreTold(HoldingLedger ledger) : Invariant
             foreach (Holding holding in client.Holdings)
             {
                 if (PartsOf(holding).Any(part => part is null))
-                    return $"client {client.Number} is not told that {Describe(holding)} has ended";
+                    return $"client {client.Number} was not notified that {Describe(holding)} has ended";
                 if (!holding.IsReleaseRequested && PartsOf(holding).Any(part => part!.IsAsked))
-                    return $"client {client.Number} is not told that it is asked to let go of {Describe(holding)}";
+                    return $"client {client.Number} was not notified of the request to release {Describe(holding)}";
             }
         }
         return null;
     }
 
-    /// <summary>Null: it is not held any more. Below that level, a release may end another permit with the same token.</summary>
+    /// <summary>
+    /// Returns the ledger's claim for each name of a grant, or <see langword="null"/> for a name that is no longer
+    /// held. Below <see cref="FeatureLevels.HoldsApart"/>, a release can end another permit with the same token.
+    /// </summary>
     private IEnumerable<ObservedClaim?> PartsOf(Holding holding) => holding.Request.Names.Select(name =>
         ledger.View(holding.Request.Kind, name).Holders.Find(held => held.SessionId == holding.Session.Id && held.Token == holding.Token
             && (!holding.Request.IsCounted || held.RequestId == holding.RequestId || ledger.Level < FeatureLevels.HoldsApart)));

@@ -7,13 +7,13 @@ internal sealed partial class HoldingLedger
 {
     private void Execute(Command command, CommandResult result, ApplyEffects effects)
     {
-        // What is wrong whatever the state is not executed under any id.
+        // An invalid command is not executed and does not consume its request ID.
         if (CommandRules.Check(command) is not null)
             return;
         if (command.OperationCase == Command.OperationOneofCase.CreateSession && result.Error == ErrorCode.Ok)
             _sessions.Add(result.SessionId);
         bool isNew = command.RequestId == 0 || !_executed.Contains((command.SessionId, command.RequestId));
-        // A cancel is executed each time that it comes, and its id is not taken.
+        // A cancellation is executed every time that it arrives, and does not consume its request ID.
         if (command.OperationCase == Command.OperationOneofCase.CancelWait)
         {
             Cancel(command, result);
@@ -25,11 +25,17 @@ internal sealed partial class HoldingLedger
             _executed.Add((command.SessionId, command.RequestId));
     }
 
-    /// <summary>Otherwise the command was refused before it was looked at, and nothing is kept under its id.</summary>
+    /// <summary>
+    /// Returns whether a command was executed. Otherwise, it was rejected before execution and no result is stored
+    /// under its ID.
+    /// </summary>
     public static bool IsExecuted(ErrorCode error) => error is not (
         ErrorCode.SessionNotFound or ErrorCode.RequestIdStale or ErrorCode.RequestMismatch or ErrorCode.TooManyOpenRequests);
 
-    /// <summary>Refused for want of a right: nothing was looked at, but that it was refused is kept.</summary>
+    /// <summary>
+    /// Returns whether a command was denied for lack of permission. It had no effect, but the denial is stored as its
+    /// result.
+    /// </summary>
     public static bool IsForbidden(ErrorCode error) => error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated;
 
     private void ExecuteOnce(Command command, CommandResult result, ApplyEffects effects)
@@ -56,7 +62,7 @@ internal sealed partial class HoldingLedger
                 foreach (ObservedClaim held in View(asked.Kind, asked.Name).Holders.Where(held => asked.Token == 0 || asked.Token == held.Token))
                     held.IsAsked = true;
                 break;
-            // Nobody held it, and it was kept from everybody.
+            // The resource had no holder, so the forced release ended its lock delay.
             case Command.OperationOneofCase.ForceRelease when result.Error == ErrorCode.Ok && !effects.HoldingsEnded.Exists(ended => ended.Reason == HoldingEndReason.Forced):
                 View(command.ForceRelease.Kind, command.ForceRelease.Name).KeptOutUntilUs = 0;
                 break;
@@ -105,7 +111,7 @@ internal sealed partial class HoldingLedger
         ObservedClaim held = Array.Find(fitting, one => one.RequestId == request && request != 0) ?? fitting[0];
         bool isOver = held.EndHold(request, LogTimeUs);
         if (isOver != (result.Holds == 0))
-            throw new Engine.InvariantViolation("holds are counted", $"entry {_index} leaves {result.Holds} holds of {held}");
+            throw new Engine.InvariantViolation("holds are counted", $"entry {_index} reports {result.Holds} remaining holds of {held}, which does not match the ledger");
         if (!isOver)
             return;
         TellWhoIsLeft(held);
@@ -115,7 +121,10 @@ internal sealed partial class HoldingLedger
             ReleaseUsed(held);
     }
 
-    /// <summary>Its session's last hold was given back whose time was not over: whoever has another one has to know that his is.</summary>
+    /// <summary>
+    /// Reports a lock as expired after the session released its last live hold. The holders of any remaining holds must
+    /// already know that those have expired.
+    /// </summary>
     private void TellWhoIsLeft(ObservedClaim held)
     {
         if (AreHoldTimesApart && held.View.Kind == HoldingKind.Lock)
@@ -132,7 +141,7 @@ internal sealed partial class HoldingLedger
 
     private void Acquire(Command command, CommandResult result, ApplyEffects effects)
     {
-        // Entered once more: nothing new is held.
+        // A reentrant acquire creates no new grant.
         if (result.Holds > 0)
         {
             ObservedClaim entered = HeldBy(command, command.AcquireLock.Kind, command.AcquireLock.Name, result.Token).Single();
@@ -198,7 +207,9 @@ internal sealed partial class HoldingLedger
         lease.TtlUs = result.TtlUs;
     }
 
-    /// <summary>Cancelled with a token: the grant came first, and was given back at once.</summary>
+    /// <summary>
+    /// Applies a cancellation. A result with a token means that the lock was granted first and then released.
+    /// </summary>
     private void Cancel(Command command, CommandResult result)
     {
         if (result.Outcome != Outcome.Cancelled || result.Token == 0)
@@ -212,7 +223,7 @@ internal sealed partial class HoldingLedger
             {
                 Downgrade(held, held.RequestId);
             }
-            // Before that level, all that the session held went with the first acquire.
+            // Below FeatureLevels.HoldsApart, canceling the first acquire ends all of the session's holds.
             else if (isEntered ? held.EndHold(cancel.RequestId, LogTimeUs) : isMeant && !held.IsOwnOver && (!AreHoldsApart || EndOwn(held)))
             {
                 TellWhoIsLeft(held);

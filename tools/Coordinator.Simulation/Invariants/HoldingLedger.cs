@@ -4,8 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Who holds and who waits, read from the results of the entries alone, in the plainest way there is: a second opinion
-/// on the replicated state, not a copy of it.
+/// A simple reference model of holders and waiters. It is derived only from the results of the entries, independently
+/// of the replicated state.
 /// </summary>
 internal sealed partial class HoldingLedger
 {
@@ -37,16 +37,19 @@ internal sealed partial class HoldingLedger
     /// <summary>The log time before the current entry.</summary>
     public long PreviousLogTimeUs { get; private set; }
 
-    /// <summary>Told of each grant before the ledger takes it over.</summary>
+    /// <summary>Called for each grant before the ledger records it.</summary>
     public Action<ObservedClaim>? Granting { get; set; }
 
-    /// <summary>Told of each place in line, once it is taken; and of each that was refused as a deadlock, as if it were.</summary>
+    /// <summary>
+    /// Called after a claim is queued. It is also called for a claim that was rejected as a deadlock, as if that claim
+    /// were queued.
+    /// </summary>
     public Action<ObservedClaim, bool>? Waits { get; set; }
 
-    /// <summary>Told of each wait that ended without a grant, and of each holding that ended.</summary>
+    /// <summary>Called for each wait that ended without a grant, and for each grant that ended.</summary>
     public Action<ObservedClaim>? Ended { get; set; }
 
-    /// <summary>Told of each holding that is over by its time, or by that of all that is left of its holds.</summary>
+    /// <summary>Called for each grant that expired, or whose remaining holds have all expired.</summary>
     public Action<ObservedClaim>? RanOut { get; set; }
 
     /// <summary>Returns whether rule 20 lets other requests pass the waiter under some conditions.</summary>
@@ -54,7 +57,7 @@ internal sealed partial class HoldingLedger
 
     public bool IsAlive(long session) => _sessions.Contains(session);
 
-    /// <summary>Whether this request had been executed by an earlier entry.</summary>
+    /// <summary>Returns whether an earlier entry has executed a request.</summary>
     public bool HasExecuted(long session, long request) => _executed.Contains((session, request));
 
     public HoldingView View(HoldingKind kind, string name)
@@ -64,7 +67,7 @@ internal sealed partial class HoldingLedger
         return view;
     }
 
-    /// <summary>The views move with the entry.</summary>
+    /// <summary>Applies an entry to the resource views.</summary>
     public void Follow(long index, long stampUs, Command? command, CommandResult result, ApplyEffects effects)
     {
         _index = index;
@@ -74,7 +77,7 @@ internal sealed partial class HoldingLedger
             End(ended);
         foreach (EndedSession ended in effects.SessionsEnded)
             EndSession(ended);
-        // What the stamp made due ends before the command; queues are served after it (rule 10).
+        // Expirations come before the command, and queues are served after it (rule 10).
         foreach (WaitEnded ended in effects.WaitsEnded)
         {
             if (ended.Result.Outcome != Outcome.Granted)
@@ -118,7 +121,7 @@ internal sealed partial class HoldingLedger
         ObservedClaim? held = View(ended.Kind, ended.Name).Holders.Find(
             holder => holder.WaitIndex == what.EntryIndex && holder.Token == what.Token);
         if (held is null)
-            throw new Engine.InvariantViolation("holdings end once", $"entry {_index} ends {ended}, which nobody holds");
+            throw new Engine.InvariantViolation("grants end once", $"entry {_index} ends {ended}, which is not held");
         if (ended.Reason != HoldingEndReason.Forced)
             RanOut?.Invoke(held);
         if (ended.Reason == HoldingEndReason.LeaseExpired)
@@ -144,7 +147,7 @@ internal sealed partial class HoldingLedger
         }
     }
 
-    /// <summary>All at once, or the entry has broken its word (rule 20).</summary>
+    /// <summary>Records a grant of all parts of a claim at once, as rule 20 requires.</summary>
     private void Grant(List<ObservedClaim> claim, CommandResult result)
     {
         foreach (ObservedClaim part in claim)
@@ -181,7 +184,9 @@ internal sealed partial class HoldingLedger
 
     private long EndOf(long maxHoldUs) => maxHoldUs == 0 ? long.MaxValue : LogTimeUs + maxHoldUs;
 
-    /// <summary>Somebody has had it: it is kept from everybody for the rest of its least time.</summary>
+    /// <summary>
+    /// Releases a grant that its holder has used. The resource stays blocked for the rest of the minimum hold time.
+    /// </summary>
     private void ReleaseUsed(ObservedClaim held)
     {
         if (held.AtLeastUs > 0)

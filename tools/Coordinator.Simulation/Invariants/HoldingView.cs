@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>One resource as the log's results tell it: who holds it, who waits, and who held it at each index.</summary>
+/// <summary>
+/// One resource according to the log's results, with its current holders, its waiters and its holders at each past
+/// index.
+/// </summary>
 internal sealed class HoldingView(HoldingKind kind, string name)
 {
     private readonly List<(long Index, long[] Tokens)> _history = [];
@@ -11,26 +14,26 @@ internal sealed class HoldingView(HoldingKind kind, string name)
 
     public string Name { get; } = name;
 
-    /// <summary>In the order of their grants.</summary>
+    /// <summary>The holders in grant order.</summary>
     public List<ObservedClaim> Holders { get; } = [];
 
-    /// <summary>First in line first.</summary>
+    /// <summary>The waiters in queue order.</summary>
     public List<ObservedClaim> Waiting { get; } = [];
 
-    /// <summary>Of the last grant ever; 0: none yet.</summary>
+    /// <summary>The token of the most recent grant, or 0 if there was none.</summary>
     public long LastToken { get; set; }
 
-    /// <summary>Log time until which a holder's death, or the least time that he has asked for, keeps everybody out.</summary>
+    /// <summary>The log time until which a lock delay or a minimum hold time blocks the resource.</summary>
     public long KeptOutUntilUs { get; set; }
 
-    /// <summary>Named as the next by a leader who has resigned in its favour in this entry; 0: nobody.</summary>
+    /// <summary>The session to which the leader handed over in this entry, or 0 if there is none.</summary>
     public long HeirSessionId { get; set; }
 
     public override string ToString() => $"{Kind} {Name}";
 
     public void NoteHolders(long index) => _history.Add((index, [.. Holders.Select(held => held.Token).Order()]));
 
-    /// <summary>The tokens with which it was held after the entry at this index.</summary>
+    /// <summary>Returns the tokens with which the resource was held after an entry.</summary>
     public long[] TokensAt(long index)
     {
         for (int i = _history.Count - 1; i >= 0; i--)

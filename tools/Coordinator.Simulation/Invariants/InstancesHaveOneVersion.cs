@@ -6,10 +6,14 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Each instance has at any time one version that was released to it, whole: the keys of one revision, and on top of them nothing but whole releases
-/// that were out for one of its labels at that revision. The keys get a release's values by the revision that publishes it,
-/// all of them, and not before. In the end each instance has the latest keys, and all that is out for it and that it has not refused.
+/// Checks that each instance always has one complete version of the settings that was rolled out to it.
 /// </summary>
+/// <remarks>
+/// A version consists of the keys of one revision, overlaid only with complete rollouts that targeted one of the
+/// instance's labels at that revision. The keys receive all values of a rollout in the revision that publishes it, and
+/// none earlier. In the end, each instance has the latest keys and every active rollout for it that it has not
+/// rejected.
+/// </remarks>
 internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedger config, Happenings happenings) : Invariant
 {
     protected override string Name => "instances have one released version";
@@ -33,7 +37,7 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
         foreach ((string key, ConfigVersion version) in config.LastChanges.Where(change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
         {
             IntendedRelease? release = version.Entry is { } put ? releases.ReleaseOf(put.Value.ToStringUtf8()) : null;
-            Require(release is not { WasPublished: false }, () => $"revision {version.Revision} gives {key} the value of {release!.Id}, which is not published");
+            Require(release is not { WasPublished: false }, () => $"revision {version.Revision} sets {key} to the value from {release!.Id}, which is not published");
         }
     }
 
@@ -41,8 +45,7 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     {
         IntendedRelease[] live = [.. LiveFor(instance, revision)];
         IntendedRelease[]? found = Choices(live).FirstOrDefault(some => Has(instance, revision, some));
-        Require(found is not null, () => $"{Describe(instance)}. The keys of its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, "
-            + $"and for it on top of these were released: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
+        Require(found is not null, () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, and the active rollouts for it are: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
         happenings.Count(found!.Length == 0 ? Happening.InstanceHadKeysAlone : Happening.InstanceHadRelease);
         if (found.Length > 1)
             happenings.Count(Happening.InstanceHadTwoReleases);
@@ -54,10 +57,13 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
             return $"releaser {busy.Number} has not finished";
         InstanceProcess? behind = world.Clients.OfType<SettingsInstance>().Select(instance => instance.Process).FirstOrDefault(instance =>
             instance.Settings is null || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(release => !instance.Refused.Contains(release.Id))]));
-        return behind is null ? null : $"{Describe(behind)}, which is not the latest that was released to it";
+        return behind is null ? null : $"{Describe(behind)}, which is not the latest version that was rolled out to it";
     }
 
-    /// <summary>None, one, or one of each of the two prefixes: an instance may not have heard of a release yet, or have refused it.</summary>
+    /// <summary>
+    /// Returns the allowed sets of rollouts: none, one, or one for each of the two prefixes. An instance may not have
+    /// received a rollout yet, or may have rejected it.
+    /// </summary>
     private static IEnumerable<IntendedRelease[]> Choices(IntendedRelease[] live) =>
     [
         [],

@@ -1,14 +1,21 @@
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>What somebody has set out to release, and by which revisions the log has made something of it.</summary>
-/// <param name="First">The label of those who are to have it before all others; null: there are none.</param>
-/// <param name="Changes">A value that is null deletes its key.</param>
+/// <summary>A rollout that a client intends to perform, and the revisions at which its steps took effect.</summary>
+/// <param name="First">
+/// The label of the instances that receive it first, or <see langword="null"/> if there is none.
+/// </param>
+/// <param name="Changes">The changes. A <see langword="null"/> value deletes its key.</param>
 internal sealed record IntendedRelease(string Id, string Prefix, string? First, IReadOnlyList<(string Key, string? Value)> Changes)
 {
-    /// <summary>It was put out for its label; null: not so far.</summary>
+    /// <summary>
+    /// The revision at which the rollout started for its label, or <see langword="null"/> if it has not.
+    /// </summary>
     public long? OutAt { get; set; }
 
-    /// <summary>It was published, dropped or overwritten; null: not so far.</summary>
+    /// <summary>
+    /// The revision at which the rollout was published, dropped or overwritten, or <see langword="null"/> if it has not
+    /// ended.
+    /// </summary>
     public long? EndedAt { get; set; }
 
     public bool WasPublished { get; set; }

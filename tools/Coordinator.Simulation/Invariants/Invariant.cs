@@ -12,67 +12,73 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Something that must hold whatever happens, checked as it happens. Each overrides what it needs to see.</summary>
+/// <summary>
+/// A property that must always hold, checked as events occur. Each invariant overrides the callbacks that it needs.
+/// </summary>
 internal abstract class Invariant
 {
     protected abstract string Name { get; }
 
-    /// <summary>A process's activation has committed and its state is loaded.</summary>
+    /// <summary>Called when a process's activation has committed and its state is loaded.</summary>
     public virtual void Activated(PeerProcess process, LoadedPeer loaded)
     {
     }
 
-    /// <summary>An activation of a row has committed in the database.</summary>
+    /// <summary>Called when an activation has committed in the database.</summary>
     public virtual void RowActivated(PeerKey key, long epoch)
     {
     }
 
-    /// <summary>A write commits in the database.</summary>
+    /// <summary>Called when a write commits in the database.</summary>
     public virtual void Landing(SimulatedRow before, PeerWrite write)
     {
     }
 
-    /// <summary>A message leaves a process.</summary>
+    /// <summary>Called when a process sends a message.</summary>
     public virtual void Sending(PeerProcess process, Envelope envelope)
     {
     }
 
-    /// <summary>An entry was applied for the first time anywhere: it is committed.</summary>
+    /// <summary>
+    /// Called when any replica applies an entry for the first time, which shows that the entry is committed.
+    /// </summary>
     public virtual void Committed(PeerProcess process, CommittedEntry entry)
     {
     }
 
-    /// <summary>A command about configuration is executed; the ledger of it is as it was before.</summary>
+    /// <summary>Called when a configuration command is executed, before the configuration ledger is updated.</summary>
     public virtual void Configuring(CommittedEntry entry)
     {
     }
 
-    /// <summary>An entry grants a resource; its view is as it was before.</summary>
+    /// <summary>Called when an entry grants a resource, before the resource's view is updated.</summary>
     public virtual void Granting(long index, ObservedClaim claim)
     {
     }
 
-    /// <summary>A claim has taken its place in line, or was refused it as a deadlock and stands there for this call.</summary>
+    /// <summary>
+    /// Called when a claim is queued. A claim that was rejected as a deadlock is queued for the duration of this call.
+    /// </summary>
     public virtual void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock)
     {
     }
 
-    /// <summary>A wait has ended without a grant, or a holding has ended.</summary>
+    /// <summary>Called when a wait has ended without a grant, or a grant has ended.</summary>
     public virtual void ClaimEnded(ObservedClaim claim)
     {
     }
 
-    /// <summary>The log ends a holding because its time is over, or the time of all that is left of its holds.</summary>
+    /// <summary>Called when the log ends a grant because it, or all of its remaining holds, expired.</summary>
     public virtual void RanOut(long index, ObservedClaim claim)
     {
     }
 
-    /// <summary>An entry was applied by a replica, for the first time anywhere or again.</summary>
+    /// <summary>Called whenever a replica applies an entry.</summary>
     public virtual void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
     {
     }
 
-    /// <summary>A replica's turn is over; its effects are not yet executed.</summary>
+    /// <summary>Called after a replica's turn, before its effects are executed.</summary>
     public virtual void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
     }
@@ -81,32 +87,35 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>A client sends a command to some peer, for the first time or again.</summary>
+    /// <summary>Called for each attempt of a client to send a command.</summary>
     public virtual void CommandSent(SimulatedClient client, Command command)
     {
     }
 
-    /// <summary>A client sends a query, for the first time or again.</summary>
+    /// <summary>Called for each attempt of a client to send a query.</summary>
     public virtual void QuerySent(SimulatedClient client, Query query)
     {
     }
 
-    /// <summary>A client concludes that a command that it has sent once will never be executed.</summary>
+    /// <summary>Called when a client concludes that a command that it sent once will never be executed.</summary>
     public virtual void CommandNeverExecuted(Command command)
     {
     }
 
-    /// <summary>The log has confirmed a request that the client began after it gave up <paramref name="command"/>.</summary>
+    /// <summary>
+    /// Called when the log has confirmed a request that the client started after it abandoned
+    /// <paramref name="command"/>.
+    /// </summary>
     public virtual void CommandSuperseded(LibraryClient client, Command command)
     {
     }
 
-    /// <summary>A client is told that its session has ended.</summary>
+    /// <summary>Called when a client is notified that its session has ended.</summary>
     public virtual void SessionGone(long session)
     {
     }
 
-    /// <summary>A client's machine has slept, and the client has looked at its clocks.</summary>
+    /// <summary>Called after a client's machine has woken and the client has checked its clocks.</summary>
     public virtual void ClientWoke(SimulatedClient client)
     {
     }
@@ -119,17 +128,18 @@ internal abstract class Invariant
     {
     }
 
-    /// <param name="floorRevision">Somebody had been told of it when the page was asked for.</param>
+    /// <summary>Called when a client receives a watch page.</summary>
+    /// <param name="floorRevision">The highest revision that any client had seen when the page was requested.</param>
     public virtual void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
     }
 
-    /// <summary>The cluster has said where a library's watch from now begins.</summary>
+    /// <summary>Called when the cluster reports the start revision of a library watch from "now".</summary>
     public virtual void WatchBegan(ConfigWatch watch, long nextRevision)
     {
     }
 
-    /// <summary>A consumer of the library takes what its watch was told.</summary>
+    /// <summary>Called when a library consumer takes an item from its watch.</summary>
     public virtual void ConfigTold(ConfigWatch watch, StreamItem.Revision item)
     {
     }
@@ -139,44 +149,46 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>The cluster has ended a library's watch.</summary>
+    /// <summary>Called when the cluster ends a library watch.</summary>
     public virtual void StreamEnded(LibraryWatch watch, Completion.StreamEnded ended)
     {
     }
 
-    /// <summary>The library hands a holding to a caller.</summary>
+    /// <summary>Called when the library returns a grant to a caller.</summary>
     public virtual void HoldingTaken(LibraryClient client, Holding holding)
     {
     }
 
-    /// <summary>The library tells the program that it does not hold something any more, in a session that lives.</summary>
+    /// <summary>Called when the library reports a lost grant in a session that is still alive.</summary>
     public virtual void HoldingLost(LibraryClient client, Holding holding)
     {
     }
 
-    /// <summary>The library tells the program that somebody would have it let go.</summary>
+    /// <summary>Called when the library reports a request to release a grant.</summary>
     public virtual void ReleaseAsked(LibraryClient client, Holding holding)
     {
     }
 
-    /// <summary>An application has its first settings, or others.</summary>
-    /// <param name="revision">Of the keys that it has made them of.</param>
+    /// <summary>Called when an application instance loads its first or new settings.</summary>
+    /// <param name="revision">The revision of the keys on which the settings are based.</param>
     public virtual void SettingsTaken(InstanceProcess instance, long revision)
     {
     }
 
-    /// <summary>Asked again and again after the healing, while clients begin nothing new.</summary>
-    /// <returns>What somebody still has to be told of; null: nothing.</returns>
+    /// <summary>Called repeatedly after the faults are healed, while the clients start no new work.</summary>
+    /// <returns>
+    /// A description of a notification that is still outstanding, or <see langword="null"/> if there is none.
+    /// </returns>
     public virtual string? Untold(World world) => null;
 
-    /// <summary>After the healing somebody was not told in time of what <see cref="Untold"/> says.</summary>
+    /// <summary>Fails if <see cref="Untold"/> still reports an outstanding notification after the time limit.</summary>
     public void RequireTold(World world)
     {
         string? untold = Untold(world);
         Require(untold is null, () => untold!);
     }
 
-    /// <summary>The cluster has been healed, has served again, and is at rest.</summary>
+    /// <summary>Called after the cluster has been healed, has served requests again and is idle.</summary>
     public virtual void AtEnd(World world)
     {
     }

@@ -51,7 +51,7 @@ internal sealed partial class InvariantSet
 
     public void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
     {
-        _trace.Add($"client {client.Number}: {command.OperationCase} {command.RequestId} answered at {answer.Position.Index}: {answer.Result}");
+        _trace.Add($"client {client.Number}: {command.OperationCase} {command.RequestId} completed at {answer.Position.Index}: {answer.Result}");
         foreach (Invariant invariant in _all)
             invariant.CommandAnswered(client, command, answer);
         KnownRevision = Math.Max(KnownRevision, answer.Result.Revision);
@@ -60,17 +60,17 @@ internal sealed partial class InvariantSet
 
     public void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
     {
-        _trace.Add($"client {client.Number}: {query.QueryCase} answered at {answer.Position.Index}");
+        _trace.Add($"client {client.Number}: {query.QueryCase} completed at {answer.Position.Index}");
         foreach (Invariant invariant in _all)
             invariant.ReadAnswered(client, query, floorIndex, answer);
-        // What one linearizable read has seen, every later one sees.
+        // Every later linearizable read must see at least what this one saw.
         if (!query.Serializable)
             KnownIndex = Math.Max(KnownIndex, answer.Position.Index);
     }
 
     public void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
-        _trace.Add($"client {client.Number}: watch from {watch.Config.FromRevision} is told {page.Events.Count} changes up to {page.NextRevision} {page.Error}");
+        _trace.Add($"client {client.Number}: watch from {watch.Config.FromRevision} receives {page.Events.Count} changes up to {page.NextRevision} {page.Error}");
         foreach (Invariant invariant in _all)
             invariant.WatchAnswered(client, watch, floorRevision, page);
     }
@@ -81,7 +81,7 @@ internal sealed partial class InvariantSet
 
     public void StoppedBelieving(string name, SimulatedClient client) => _beliefs.End(name, client);
 
-    /// <summary>A replica ended its service: it must have had a reason.</summary>
+    /// <summary>Checks that a replica that went out of service had a valid reason.</summary>
     public void Ended(PeerProcess process)
     {
         ReplicaMachine machine = process.Machine!;
@@ -91,7 +91,7 @@ internal sealed partial class InvariantSet
         long stored = process.Owner.Database.Find(process.Owner.Key)?.Epoch ?? 0;
         bool isOutdated = machine.Detail == FeatureLevels.Unsupported(FeatureLevels.Known, process.ProgramLevel);
         if (isQuarantine ? !process.Owner.IsLost : stored <= process.Epoch && !process.Owner.IsLost && !isOutdated)
-            throw new InvariantViolation("no false alarm", $"peer {process.Peer}.{process.Epoch} (stored epoch {stored}) ended: {machine.Detail}");
+            throw new InvariantViolation("no false alarm", $"peer {process.Peer}.{process.Epoch} (stored epoch {stored}) went out of service without a cause: {machine.Detail}");
         if (isQuarantine && process.Owner.IsOld)
         {
             bool byFile = machine.Detail!.Contains(StorageWitness.Title, StringComparison.Ordinal);
@@ -115,7 +115,7 @@ internal sealed partial class InvariantSet
 
     public static void NotActivated(PeerProcess process, ActivationAnswer answer)
     {
-        // A take-over in between is possible; a missing row is not, unless it was lost.
+        // A concurrent takeover is legitimate. A missing row is legitimate only if the peer's storage was lost.
         if (answer is not ActivationAnswer.Superseded && !process.Owner.IsLost)
             throw new InvariantViolation("no false alarm", $"peer {process.Peer} cannot be activated: {answer}");
         process.Owner.Crash(process);

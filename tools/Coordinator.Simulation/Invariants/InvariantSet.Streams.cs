@@ -12,13 +12,13 @@ internal sealed partial class InvariantSet
 
     public void ConfigTold(ConfigWatch watch, StreamItem.Revision item)
     {
-        _trace.Add($"client {watch.Client.Number}: is told of {item.Events.Count} changes of {watch.Config.Key} up to {item.Number}");
+        _trace.Add($"client {watch.Client.Number}: receives {item.Events.Count} changes of {watch.Config.Key} up to {item.Number}");
         Tell(invariant => invariant.ConfigTold(watch, item));
     }
 
     public void LeaderTold(ElectionWatch watch, ElectionState state)
     {
-        _trace.Add($"client {watch.Client.Number}: is shown {state} of {watch.Election}");
+        _trace.Add($"client {watch.Client.Number}: observes {state} for {watch.Election}");
         Tell(invariant => invariant.LeaderTold(watch, state));
     }
 
@@ -32,13 +32,13 @@ internal sealed partial class InvariantSet
 
     public void HoldingLost(LibraryClient client, Holding holding)
     {
-        _trace.Add($"client {client.Number}: is told that {holding.Name} with token {holding.Token} is lost");
+        _trace.Add($"client {client.Number}: is notified that {holding.Name} with token {holding.Token} is lost");
         Tell(invariant => invariant.HoldingLost(client, holding));
     }
 
     public void ReleaseAsked(LibraryClient client, Holding holding)
     {
-        _trace.Add($"client {client.Number}: is asked to let go of {holding.Name} with token {holding.Token}");
+        _trace.Add($"client {client.Number}: is asked to release {holding.Name} with token {holding.Token}");
         Tell(invariant => invariant.ReleaseAsked(client, holding));
     }
 

@@ -9,7 +9,9 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>All invariants, and the group's history that they share. What happens is told to each of them in turn.</summary>
+/// <summary>
+/// Holds all invariants and the group history that they share, and dispatches each event to every invariant.
+/// </summary>
 internal sealed partial class InvariantSet
 {
     private readonly EventQueue _events;
@@ -21,7 +23,7 @@ internal sealed partial class InvariantSet
     private readonly ConfigBranchCounter _configBranches;
     private CommittedEntry? _committing;
 
-    /// <param name="historiesAlone">Only what clients saw is judged.</param>
+    /// <param name="historiesAlone">Whether to check only the client histories.</param>
     public InvariantSet(
         Scenario scenario, GroupMembership membership, EventQueue events, Trace trace, Happenings happenings,
         Func<World> world, bool historiesAlone)
@@ -82,18 +84,20 @@ internal sealed partial class InvariantSet
 
     public ReleaseLedger Releases { get; } = new();
 
-    /// <summary>As far as it is known to be committed, and the index of the entry that made it.</summary>
+    /// <summary>
+    /// The latest membership that is known to be committed. <see cref="MembershipIndex"/> is the index of its entry.
+    /// </summary>
     public GroupMembership Membership { get; private set; }
 
     public long MembershipIndex { get; private set; }
 
-    /// <summary>The one before <see cref="Membership"/>.</summary>
+    /// <summary>The membership before <see cref="Membership"/>.</summary>
     public GroupMembership EarlierMembership { get; private set; }
 
-    /// <summary>The highest index that an answered request is known to have been done by.</summary>
+    /// <summary>The highest log index that any completed request has reflected.</summary>
     public long KnownIndex { get; private set; }
 
-    /// <summary>The highest revision that a writer has been told of.</summary>
+    /// <summary>The highest revision that any writer has received.</summary>
     public long KnownRevision { get; private set; }
 
     public void Activated(PeerProcess process, LoadedPeer loaded)
@@ -115,10 +119,13 @@ internal sealed partial class InvariantSet
             invariant.Landing(before, write);
     }
 
-    /// <summary>The present activation knows its row: a write that does not fit it is a bug of the replica.</summary>
+    /// <summary>
+    /// Fails the run for a write that the database rejects. The current activation knows its row, so such a write is a
+    /// bug in the replica.
+    /// </summary>
     public static void Refusing(SimulatedRow row, PeerWrite write) => throw new InvariantViolation(
         "well-formed writes",
-        $"write {write.WriteSeq} of peer {write.Key} is refused for what it holds: {write.HardState}, {write.Entries.Count} entries, compaction through {write.CompactThrough}; stored are {row.HardState} and entries up to {row.LastIndex}");
+        $"write {write.WriteSeq} of peer {write.Key} was rejected because of its contents: {write.HardState}, {write.Entries.Count} entries, compaction through {write.CompactThrough}; the row has {row.HardState} and entries up to {row.LastIndex}");
 
     public void Sending(PeerProcess process, Envelope envelope)
     {
@@ -133,7 +140,7 @@ internal sealed partial class InvariantSet
         if (entry.Index > Log.LastIndex)
             Commit(process, entry, result, effects);
         if (Log.Find(entry.Index) is not { } known)
-            throw new InvariantViolation("contiguous history", $"peer {process.Peer} applied {entry.Index} after {Log.LastIndex}");
+            throw new InvariantViolation("contiguous history", $"peer {process.Peer} applied entry {entry.Index}, but the history ends at {Log.LastIndex}");
         foreach (Invariant invariant in _all)
             invariant.Applied(process, known, entry, result, hash);
     }

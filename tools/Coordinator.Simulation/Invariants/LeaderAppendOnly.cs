@@ -4,7 +4,9 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A leader never overwrites or removes entries of its log, it only appends (Raft §5.3).</summary>
+/// <summary>
+/// Checks that a leader only appends to its log, and never overwrites or removes entries (Raft §5.3).
+/// </summary>
 internal sealed class LeaderAppendOnly : Invariant
 {
     private readonly Dictionary<(PeerProcess Process, Term Term), (long Index, Term Term)> _last = [];
@@ -19,9 +21,9 @@ internal sealed class LeaderAppendOnly : Invariant
         (PeerProcess, Term) leader = (process, raft.Term);
         if (_last.TryGetValue(leader, out (long Index, Term Term) before))
         {
-            Require(raft.LastIndex >= before.Index, () => $"the leader's log of term {raft.Term} went from {before.Index} to {raft.LastIndex}");
+            Require(raft.LastIndex >= before.Index, () => $"the log of the leader of term {raft.Term} shrank from {before.Index} to {raft.LastIndex}");
             Term? now = raft.TermAt(before.Index);
-            Require(now is null || now == before.Term, () => $"the leader's entry {before.Index} was of term {before.Term} and is of {now}");
+            Require(now is null || now == before.Term, () => $"the term of the leader's entry {before.Index} changed from {before.Term} to {now}");
         }
         _last[leader] = (raft.LastIndex, raft.LastTerm);
     }

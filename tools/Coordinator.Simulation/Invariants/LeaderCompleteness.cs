@@ -4,7 +4,9 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>An entry committed in a term is in the logs of the leaders of all later terms (Raft §5.4).</summary>
+/// <summary>
+/// Checks that an entry that is committed in a term is in the log of every leader of a later term (Raft §5.4).
+/// </summary>
 internal sealed class LeaderCompleteness(CommittedLog log, Func<World> world) : Invariant
 {
     private readonly HashSet<(PeerProcess, Term)> _checked = [];
@@ -16,7 +18,8 @@ internal sealed class LeaderCompleteness(CommittedLog log, Func<World> world) : 
         if (!process.IsLeader || !_checked.Add((process, process.Machine!.Raft.Term)))
             return;
         RawNode raft = process.Machine.Raft;
-        // A vote can be counted so late that a later term has a leader, and commits, already.
+        // A vote can be counted so late that the leader of a later term has already committed entries. Skip those
+        // entries.
         for (long index = log.LastIndex; log.Find(index) is { } entry; index--)
         {
             if (entry.AppliedInTerm >= raft.Term)

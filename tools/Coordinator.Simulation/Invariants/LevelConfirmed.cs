@@ -2,7 +2,10 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>The group's feature level rises only when an operator has said so: until then silos may go back (rule 25).</summary>
+/// <summary>
+/// Checks that the feature level rises only after an operator's confirmation. Until then, silos can be downgraded (rule
+/// 25).
+/// </summary>
 internal sealed class LevelConfirmed(Func<World> world) : Invariant
 {
     protected override string Name => "the level is confirmed";
@@ -12,7 +15,7 @@ internal sealed class LevelConfirmed(Func<World> world) : Invariant
         if (entry.Command?.RaiseFeatureLevel is { } raise)
         {
             int confirmed = world().Upgrade.Confirmed;
-            Require(raise.Level <= confirmed, () => $"entry {entry.Index} raises the level to {raise.Level}, confirmed is {confirmed}");
+            Require(raise.Level <= confirmed, () => $"entry {entry.Index} raises the level to {raise.Level}, but only level {confirmed} is confirmed");
         }
     }
 }

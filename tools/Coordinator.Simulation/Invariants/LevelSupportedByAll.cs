@@ -6,8 +6,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// The group's feature level rises only to what every member's program has supported, and no replica's state has a level
-/// above its own program's (rule 25).
+/// Checks that the feature level rises only to a level that every member has supported, and that no replica's state has
+/// a level that its process does not support (rule 25).
 /// </summary>
 internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
 {
@@ -22,7 +22,7 @@ internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
             foreach (PeerId id in list)
             {
                 int run = world().PeerOf(id)!.HighestLevelRun;
-                Require(run >= raise.Level, () => $"entry {entry.Index} raises the level to {raise.Level}, peer {id} has run {run} at the most");
+                Require(run >= raise.Level, () => $"entry {entry.Index} raises the level to {raise.Level}, but peer {id} has never supported more than level {run}");
             }
         }
     }
@@ -30,6 +30,6 @@ internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
         int level = process.Machine!.State.FeatureLevel;
-        Require(level <= process.ProgramLevel, () => $"peer {process.Peer} applies level {level}, its program supports {process.ProgramLevel}");
+        Require(level <= process.ProgramLevel, () => $"peer {process.Peer} applies level {level}, but supports only level {process.ProgramLevel}");
     }
 }

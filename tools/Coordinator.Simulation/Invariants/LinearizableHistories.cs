@@ -8,13 +8,17 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// What clients saw could have come from one copy of each key and each lock (Herlihy and Wing). Judged at the end by their
-/// histories alone: it knows nothing of logs, leaders or positions. A list over a prefix belongs to no single key, and is
-/// left to <see cref="LinearizableReads"/>.
+/// Checks that the clients' observations are consistent with a single copy of each key and lock (Herlihy and Wing).
 /// </summary>
+/// <remarks>
+/// The check runs at the end and uses only the client histories, not logs, leaders or positions. Prefix lists span
+/// several keys, so <see cref="LinearizableReads"/> checks them instead.
+/// </remarks>
 internal sealed class LinearizableHistories(Scenario scenario, EventQueue events, Happenings happenings) : Invariant
 {
-    /// <summary>For each key. Far above what it takes: to be undecided is a violation.</summary>
+    /// <summary>
+    /// The search budget per key. It is far above the usual need, because an undecided result counts as a violation.
+    /// </summary>
     private const long StepsMax = 10_000_000;
 
     private readonly ConfigHistory _config = new(events);
@@ -49,7 +53,10 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
         _locks.Answered(query, answer);
     }
 
-    /// <summary>It may expire from a TTL on after its last answered keep-alive was sent, by a clock that drifts (rule 11).</summary>
+    /// <summary>
+    /// Records the earliest expiration of a session, which is one TTL, adjusted for clock drift, after its last
+    /// acknowledged keep-alive was sent (rule 11).
+    /// </summary>
     public override void SessionAnswered(SessionBelief session, long sentUs)
     {
         long earliestUs = sentUs + (long)(session.TtlUs / (1 + scenario.DriftMax)) - 1;

@@ -4,8 +4,9 @@ using Coordinator.Simulation.Clients;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A linearizable read reflects all that was answered before it was asked for (Raft §6.4, rule 6), and every read says
-/// what was true at the index that it names. The log orders all else, so this is all of linearizability.
+/// Checks that a linearizable read reflects every request that completed before it started (Raft §6.4, rule 6), and
+/// that every read returns the state at the index that it reports. The log orders all other operations, so this is
+/// sufficient for linearizability.
 /// </summary>
 internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, ConfigLedger config) : Invariant
 {
@@ -16,8 +17,8 @@ internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, 
         long index = answer.Position.Index;
         Require(
             index >= floorIndex,
-            () => $"client {client.Number} reads at {index}; when it asked, {floorIndex} had been answered");
-        Require(index <= log.LastIndex, () => $"client {client.Number} reads at {index}, the history ends at {log.LastIndex}");
+            () => $"client {client.Number} read at index {index}, but index {floorIndex} had completed before the read started");
+        Require(index <= log.LastIndex, () => $"client {client.Number} read at index {index}, but the history ends at {log.LastIndex}");
         if (query.GetConfig is { Revision: 0 } get)
             CheckEntries(client, [config.AtIndex(get.Key, index)?.Entry], index, answer);
         else if (query.ListConfig is { Revision: 0 } list)
@@ -31,7 +32,7 @@ internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, 
         ConfigEntry?[] entries = [.. config.AllKeys(list.Prefix).Select(key => config.AtIndex(key, index)?.Entry)];
         int count = entries.Count(entry => entry is not null);
         if (list.CountOnly)
-            Require(answer.Count == count, () => $"client {client.Number} counts {answer.Count} keys of {list.Prefix} at {index}, there were {count}");
+            Require(answer.Count == count, () => $"client {client.Number} counted {answer.Count} keys under {list.Prefix} at {index}, but expected {count}");
         else
             CheckEntries(client, entries, index, answer);
     }
@@ -41,13 +42,13 @@ internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, 
         ConfigEntry[] expected = [.. entries.OfType<ConfigEntry>()];
         Require(
             answer.Entries.SequenceEqual(expected),
-            () => $"client {client.Number} reads at {index}: {string.Join(' ', answer.Entries)}; it was {string.Join(' ', expected.AsEnumerable())}");
+            () => $"client {client.Number} read {string.Join(' ', answer.Entries)} at {index}, but expected {string.Join(' ', expected.AsEnumerable())}");
     }
 
     private void CheckHolders(SimulatedClient client, GetLock query, long index, QueryAnswer answer)
     {
         string tokens = string.Join(' ', ledger.View(query.Kind, query.Name).TokensAt(index));
         string read = answer.Locks.Count > 0 ? string.Join(' ', answer.Locks[0].Holders.Select(holder => holder.Token)) : "";
-        Require(tokens == read, () => $"client {client.Number} reads {query} at {index} as held with tokens {read}, they were {tokens}");
+        Require(tokens == read, () => $"client {client.Number} read {query} at {index} as held with tokens {read}, but expected {tokens}");
     }
 }

@@ -1,7 +1,8 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// After a holder's death nobody is granted what it held, for as long as it had asked, in log time; nor what it holds at least for a time.
+/// Checks that a resource is not granted during a dead holder's lock delay or during a minimum hold time, measured in
+/// log time.
 /// </summary>
 internal sealed class LockDelays(HoldingLedger ledger) : Invariant
 {
@@ -10,5 +11,5 @@ internal sealed class LockDelays(HoldingLedger ledger) : Invariant
     public override void Granting(long index, ObservedClaim claim) => Require(
         claim.View.KeptOutUntilUs <= ledger.LogTimeUs
             && !claim.View.Holders.Exists(held => held.AtLeastUs > 0 && held.SinceUs + held.AtLeastUs > ledger.LogTimeUs),
-        () => $"entry {index} grants {claim} at {ledger.LogTimeUs}, kept from everybody until {claim.View.KeptOutUntilUs}");
+        () => $"entry {index} grants {claim} at {ledger.LogTimeUs}, but the resource is blocked until {claim.View.KeptOutUntilUs}");
 }

@@ -7,8 +7,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Entries with the same index and term are the same, and so is everything before them (Raft §5.3): each is seen with the
-/// term of the one before it, the rest follows step by step.
+/// Checks that entries with the same index and term are identical and have identical predecessors (Raft §5.3). Each
+/// entry is recorded with the term of the previous entry, and the rest follows by induction.
 /// </summary>
 internal sealed class LogMatching : Invariant
 {
@@ -57,7 +57,7 @@ internal sealed class LogMatching : Invariant
         bool isSame = known.Type == entry.Type && known.Stamp == entry.Stamp
             && (known.Data.Equals(entry.Data) || known.Data.Span.SequenceEqual(entry.Data.Span));
         Entry seen = entry;
-        Require(isSame, () => $"two entries {seen.Index} of term {seen.Term}");
+        Require(isSame, () => $"two different entries have index {seen.Index} and term {seen.Term}");
         Require(
             before == knownBefore || before == Term.Zero || knownBefore == Term.Zero,
             () => $"entry {seen.Index} of term {seen.Term} follows term {before} here and {knownBefore} elsewhere");

@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Between any two stamps of the log no more log time passes than real time passed between their proposals (rules 10
-/// and 11): log time may lag, it never runs ahead, and an entry's stamp is never below the base of its leader.
+/// Checks that the log time between two timestamps never exceeds the real time between their proposals (rules 10 and
+/// 11). Log time can lag but never runs ahead, and an entry's timestamp is never below its leader's starting time.
 /// </summary>
 internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events) : Invariant
 {
@@ -39,7 +39,7 @@ internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events
         if (_stampedAtUs != 0)
         {
             double mostUs = _stampUs + ((atUs - _stampedAtUs) * (1 + scenario.DriftMax)) + 2;
-            Require(raw.Stamp <= mostUs, () => $"entry {raw.Index} is stamped {raw.Stamp}; {_stampUs} was proposed {atUs - _stampedAtUs} µs before");
+            Require(raw.Stamp <= mostUs, () => $"entry {raw.Index} has the timestamp {raw.Stamp}, but the timestamp {_stampUs} was proposed only {atUs - _stampedAtUs} µs earlier");
         }
         (_stampUs, _stampedAtUs) = (raw.Stamp, atUs);
     }

@@ -7,8 +7,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Quorums of successive memberships meet: they differ by one voter, or go through a joint configuration (Raft §6). A
-/// peer id is used once (rule 1). Raft's configuration is the replicated one.
+/// Checks that the quorums of successive memberships overlap, because they differ by one voter or use a joint
+/// configuration (Raft §6). It also checks that a peer ID is never reused (rule 1) and that Raft's configuration equals
+/// the replicated membership.
 /// </summary>
 internal sealed class MembershipChanges(GroupMembership first, Happenings happenings) : Invariant
 {
@@ -27,16 +28,16 @@ internal sealed class MembershipChanges(GroupMembership first, Happenings happen
         bool meets = entersJoint ? from.VotersOutgoing.Count == 0 && to.VotersOutgoing.SequenceEqual(from.Voters)
             : from.VotersOutgoing.Count > 0 ? to.Voters.SequenceEqual(from.Voters)
             : from.Voters.Except(to.Voters).Count() + to.Voters.Except(from.Voters).Count() <= 1;
-        Require(meets && to.Voters.Count > 0, () => $"entry {entry.Index} goes from {Say(from)} to {Say(to)}");
+        Require(meets && to.Voters.Count > 0, () => $"entry {entry.Index} makes an unsafe change from {Say(from)} to {Say(to)}");
         foreach (PeerRecord peer in now.Peers)
         {
             if (_storages.TryAdd(peer.Id, peer.StorageId))
-                Require(peer.Id >= _last.NextPeerId, () => $"entry {entry.Index} adds peer {peer.Id}, the next id was {_last.NextPeerId}");
+                Require(peer.Id >= _last.NextPeerId, () => $"entry {entry.Index} adds peer {peer.Id}, but the next peer ID was {_last.NextPeerId}");
             else
-                Require(_storages[peer.Id] == peer.StorageId, () => $"entry {entry.Index} gives peer {peer.Id} another storage");
+                Require(_storages[peer.Id] == peer.StorageId, () => $"entry {entry.Index} changes the storage ID of peer {peer.Id}");
         }
         _last = now;
-        // It has stepped down with this very entry; that it led, its vote for itself still says.
+        // The leader stepped down at this entry, so only its vote for itself shows that it was the leader.
         if (process.Machine!.Raft.Vote == process.Peer && process.Machine.Raft.Term == entry.Entry.Term && !to.Contains(process.Peer))
             happenings.Count(Happening.LeaderLeft);
     }
@@ -47,7 +48,7 @@ internal sealed class MembershipChanges(GroupMembership first, Happenings happen
         if (machine.Service != ServiceState.Running || machine.IsInstalling)
             return;
         ConfState raft = machine.Raft.Configuration.ToConfState();
-        Require(raft.Equals(machine.State.Membership.ConfState), () => $"peer {process.Peer}: Raft has {Say(raft)}, the state {Say(machine.State.Membership.ConfState)}");
+        Require(raft.Equals(machine.State.Membership.ConfState), () => $"peer {process.Peer}: Raft has {Say(raft)}, but the state has {Say(machine.State.Membership.ConfState)}");
     }
 
     private static string Say(ConfState state) =>

@@ -3,14 +3,17 @@ using Coordinator.Simulation.Clients;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>No read, serializable ones included, is from before what its caller had seen when it asked (rule 23).</summary>
+/// <summary>
+/// Checks that no read, including a serializable read, returns an older state than its caller had already seen (rule
+/// 23).
+/// </summary>
 internal sealed class MonotonicReads : Invariant
 {
     protected override string Name => "monotonic reads";
 
     public override void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
     {
-        Require(answer.Error != ErrorCode.RolledBack, () => $"client {client.Number} is told that the group went back behind {query.SeenIndex}");
-        Require(answer.Position.Index >= query.SeenIndex, () => $"client {client.Number} reads at {answer.Position.Index}, and had seen {query.SeenIndex}");
+        Require(answer.Error != ErrorCode.RolledBack, () => $"client {client.Number} received an error that the group was rolled back to before {query.SeenIndex}");
+        Require(answer.Position.Index >= query.SeenIndex, () => $"client {client.Number} read at index {answer.Position.Index}, but had already seen {query.SeenIndex}");
     }
 }

@@ -1,6 +1,8 @@
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>In log order, a resource is granted only beside holders that it can be held with.</summary>
+/// <summary>
+/// Checks that, in log order, a resource is granted only if the grant is compatible with its current holders.
+/// </summary>
 internal sealed class MutualExclusion : Invariant
 {
     protected override string Name => "mutual exclusion";
@@ -12,6 +14,6 @@ internal sealed class MutualExclusion : Invariant
         bool fits = claim.Permits > 0 ? permits <= claim.Limit && holders.TrueForAll(held => held.Limit == claim.Limit)
             : claim.IsShared ? holders.TrueForAll(held => held.IsShared)
             : holders.Count == 0;
-        Require(fits, () => $"entry {index} grants {claim}; held: {string.Join("; ", holders)}");
+        Require(fits, () => $"entry {index} grants {claim}, which conflicts with: {string.Join("; ", holders)}");
     }
 }

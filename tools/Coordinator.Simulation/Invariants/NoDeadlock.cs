@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Nobody is let into a line where it would wait for itself by way of others who do nothing else, and nobody is refused
-/// for less.
+/// Checks that an acquire is rejected as a deadlock if and only if it would close a cycle of sessions that do nothing
+/// but wait.
 /// </summary>
 internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
 {
@@ -13,7 +13,7 @@ internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
         bool isDeadlock = ReachesItself(claim.SessionId);
         Require(
             isDeadlock == refusedAsDeadlock,
-            () => $"entry {index}: {claim} {(refusedAsDeadlock ? "is refused as a deadlock and is none" : "closes a cycle")}");
+            () => $"entry {index}: {claim} {(refusedAsDeadlock ? "is rejected as a deadlock but closes no cycle" : "closes a cycle")}");
     }
 
     private bool ReachesItself(long self)
@@ -28,7 +28,7 @@ internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
         return reached.Contains(self);
     }
 
-    // Whoever waits for two things at once, or has said so, has other work that may yet let go.
+    // A session with several waits, or with a concurrent wait, has other work that can still release its locks.
     private HashSet<long> WaitsFor(long session)
     {
         List<ObservedClaim> waits = [.. ledger.Waiting.Where(waiter => waiter.SessionId == session)];

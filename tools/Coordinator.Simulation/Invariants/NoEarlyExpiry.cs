@@ -5,7 +5,10 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A session does not expire before its TTL has passed, in real time, since its last answered keep-alive was sent.</summary>
+/// <summary>
+/// Checks that a session does not expire until its TTL has passed, in real time, since its last acknowledged keep-alive
+/// was sent.
+/// </summary>
 internal sealed class NoEarlyExpiry(Scenario scenario, EventQueue events) : Invariant
 {
     private readonly Dictionary<long, (long SentUs, long TtlUs)> _answered = [];
@@ -24,10 +27,10 @@ internal sealed class NoEarlyExpiry(Scenario scenario, EventQueue events) : Inva
         {
             if (ended.Reason != SessionEndReason.Expired || !_answered.TryGetValue(ended.SessionId, out (long SentUs, long TtlUs) last))
                 continue;
-            // A leader's clock may run fast by its drift.
+            // Allow for a leader's clock running fast by the maximum drift.
             double least = last.TtlUs / (1 + scenario.DriftMax);
             long passedUs = events.NowUs - last.SentUs;
-            Require(passedUs + 1 >= least, () => $"session {ended.SessionId} expires at {entry.Index}, {passedUs} µs after a keep-alive was sent; its TTL is {last.TtlUs}");
+            Require(passedUs + 1 >= least, () => $"session {ended.SessionId} expired at entry {entry.Index}, only {passedUs} µs after a keep-alive was sent; its TTL is {last.TtlUs} µs");
         }
     }
 }

@@ -5,14 +5,14 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// An acquire that has ended without the lock never gets it afterwards, and whoever is told so holds and awaits nothing
-/// (rule 16). Once all clients have gone, nothing is held.
+/// Checks that an acquire that ended without the lock is never granted later, and that a client with that result
+/// neither holds nor waits for it (rule 16). After all clients have stopped, nothing is held.
 /// </summary>
 internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
 {
     private readonly HashSet<(long Session, long Request)> _ended = [];
 
-    protected override string Name => "no leaked holding";
+    protected override string Name => "no leaked grant";
 
     public override void ClaimEnded(ObservedClaim claim)
     {
@@ -21,7 +21,7 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
     }
 
     public override void Granting(long index, ObservedClaim claim) => Require(
-        !_ended.Contains((claim.SessionId, claim.RequestId)), () => $"entry {index} grants {claim}, which had ended");
+        !_ended.Contains((claim.SessionId, claim.RequestId)), () => $"entry {index} grants {claim}, which had already ended");
 
     public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
     {
@@ -35,20 +35,20 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
             return;
         ObservedClaim? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault(
             claim => claim.SessionId == command.SessionId && claim.RequestId == ended && !claim.IsOwnOver);
-        // Of an upgrade that was given back, the shared holding stays.
+        // After a canceled upgrade, the shared lock remains.
         Require(
             left is null or { IsUpgrade: true, IsHeld: true, IsShared: true },
-            () => $"client {client.Number} was told that request {ended} has acquired nothing, and there is {left}");
+            () => $"client {client.Number} was informed that request {ended} acquired nothing, but {left} exists");
     }
 
     public override void AtEnd(World world)
     {
         ObservedClaim? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault();
-        Require(left is null, () => $"when all clients have gone there still is {left}");
+        Require(left is null, () => $"{left} still exists after all clients have stopped");
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
-                Require(machine.State.SessionCount == 0, () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions when all clients have gone");
+                Require(machine.State.SessionCount == 0, () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions after all clients have stopped");
         }
     }
 }

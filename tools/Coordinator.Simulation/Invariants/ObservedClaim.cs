@@ -2,23 +2,23 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>One acquire's wait for one resource, then its holding; as the entries' results tell.</summary>
+/// <summary>One acquire's wait for one resource and its later grant, according to the results of the entries.</summary>
 internal sealed class ObservedClaim
 {
     public required HoldingView View { get; init; }
 
-    /// <summary>The index of the acquire.</summary>
+    /// <summary>The log index of the acquire.</summary>
     public required long WaitIndex { get; init; }
 
-    /// <summary>0: a lease.</summary>
+    /// <summary>The session, or 0 for a lease.</summary>
     public required long SessionId { get; init; }
 
     public long RequestId { get; init; }
 
-    /// <summary>Of an upgrade: the request whose hold becomes exclusive.</summary>
+    /// <summary>For an upgrade, the request whose hold becomes exclusive.</summary>
     public long UpgradedRequestId { get; init; }
 
-    /// <summary>Which of the request's resources this is, from 0.</summary>
+    /// <summary>The zero-based position of this resource in the request.</summary>
     public int Position { get; init; }
 
     /// <summary>Whether the request names more than one resource.</summary>
@@ -26,79 +26,81 @@ internal sealed class ObservedClaim
 
     public bool IsShared { get; set; }
 
-    /// <summary>Shared, with the right to an upgrade.</summary>
+    /// <summary>Whether the claim is shared and has the right to upgrade.</summary>
     public bool IsUpgradeable { get; set; }
 
-    /// <summary>Of an upgrade that was granted: it has that right again when it is shared again.</summary>
+    /// <summary>For a granted upgrade, whether it becomes upgradeable again when it is downgraded.</summary>
     public bool WasUpgradeable { get; set; }
 
-    /// <summary>Of a semaphore; otherwise 0.</summary>
+    /// <summary>The number of permits for a semaphore, and otherwise 0.</summary>
     public int Permits { get; init; }
 
-    /// <summary>Of a semaphore, as of the last entry.</summary>
+    /// <summary>For a semaphore, its limit as of the last entry.</summary>
     public int Limit { get; set; }
 
     public bool IsUpgrade { get; init; }
 
     public bool IsConcurrent { get; init; }
 
-    /// <summary>After the grant; 0: for ever.</summary>
+    /// <summary>The maximum hold time after the grant, or 0 for no limit.</summary>
     public long MaxHoldUs { get; init; }
 
     public long LockDelayUs { get; set; }
 
-    /// <summary>After the grant nobody else gets it for so long.</summary>
+    /// <summary>The minimum time after the grant during which no other claim gets the resource.</summary>
     public long AtLeastUs { get; init; }
 
     /// <summary>The log time at which the request was queued or, once it is held, granted.</summary>
     public long SinceUs { get; set; }
 
-    /// <summary>Of an election: what its leader publishes.</summary>
+    /// <summary>For an election, the value that its leader publishes.</summary>
     public string Value { get; set; } = "";
 
-    /// <summary>Its session may hold it unused: it is asked to let go when another one wants it.</summary>
+    /// <summary>
+    /// Whether the session can cache the lock, and is asked to release it when another session requests it.
+    /// </summary>
     public bool IsKept { get; set; }
 
-    /// <summary>Its holder was asked to let go.</summary>
+    /// <summary>Whether the holder was asked to release the grant.</summary>
     public bool IsAsked { get; set; }
 
-    /// <summary>0: it waits.</summary>
+    /// <summary>The fencing token, or 0 while the claim is waiting.</summary>
     public long Token { get; set; }
 
     public long Floor { get; set; }
 
-    /// <summary>Of a lease.</summary>
+    /// <summary>The TTL of a lease.</summary>
     public long TtlUs { get; set; }
 
-    /// <summary>Log time at which the holding ends by itself.</summary>
+    /// <summary>The log time at which the grant expires.</summary>
     public long EndsUs { get; set; } = long.MaxValue;
 
-    /// <summary>As far as the hold of its own acquire is concerned.</summary>
+    /// <summary>The log time at which the original acquire's hold expires.</summary>
     public long OwnEndsUs { get; set; } = long.MaxValue;
 
     public bool IsHeld => Token != 0;
 
-    /// <summary>The acquires by which its session holds it once more.</summary>
+    /// <summary>The session's additional reentrant holds.</summary>
     public List<(long Request, bool IsShared, long EndsUs)> Entered { get; } = [];
 
-    /// <summary>The hold of its own acquire is over, and only those are left.</summary>
+    /// <summary>Whether the original acquire's hold has ended, so that only reentrant holds remain.</summary>
     public bool IsOwnOver { get; set; }
 
-    /// <summary>The hold of its own acquire needs it no longer exclusive.</summary>
+    /// <summary>Whether the original acquire's hold no longer needs exclusive access.</summary>
     public bool IsOwnShared { get; set; }
 
-    /// <summary>An exclusive holding is given up, not the place.</summary>
+    /// <summary>Downgrades an exclusive grant to a shared grant.</summary>
     public void MakeShared() => (IsShared, IsUpgradeable, IsKept) = (true, IsUpgradeable || WasUpgradeable, false);
 
-    /// <summary>It lasts as long as the longest of its holds.</summary>
+    /// <summary>Sets the expiration to that of the longest hold.</summary>
     public void SetEnd() => EndsUs = Entered.Select(one => one.EndsUs).Append(IsOwnOver ? 0 : OwnEndsUs).Max();
 
-    /// <summary>One of its holds is over.</summary>
-    /// <param name="request">0: that of the latest.</param>
-    /// <returns>Whether it was the last one whose time was not over.</returns>
+    /// <summary>Ends one hold.</summary>
+    /// <param name="request">The hold's request ID, or 0 for the most recent hold.</param>
+    /// <returns>Whether no unexpired hold remains.</returns>
     public bool EndHold(long request, long logTimeUs)
     {
-        // Without a name one without a name, where there is any.
+        // A release without a request ID prefers a hold without one.
         int entered = request == 0 ? Entered.FindLastIndex(one => one.Request == 0) : Entered.FindIndex(one => one.Request == request);
         if (entered < 0 && (request == 0 || IsOwnOver))
             entered = Entered.Count - 1;
@@ -111,7 +113,7 @@ internal sealed class ObservedClaim
         return EndsUs <= logTimeUs;
     }
 
-    /// <summary>One of its holds needs it no longer exclusive.</summary>
+    /// <summary>Marks one hold as no longer needing exclusive access.</summary>
     public void ShareHold(long request)
     {
         int entered = Entered.FindIndex(one => one.Request == request);

@@ -7,15 +7,15 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Whoever observes an election is never shown an older leader, or an older word of one, after a newer; begins with nothing
-/// older than what anybody knew before; in the end is shown the present one;
-/// and it is told of a change at once, not when a progress mark is due.
+/// Checks that an election's observer never sees an older leader or value after a newer one, and never starts with an
+/// older state than any client had seen. The observer is notified of changes immediately instead of at the next
+/// progress mark, and eventually sees the current leader.
 /// </summary>
 internal sealed class ObservedElectionsGoForward(HoldingLedger holdings, Happenings happenings) : Invariant
 {
     private readonly ElectionLedger _ledger = new(holdings);
 
-    protected override string Name => "observed elections go forward";
+    protected override string Name => "observed elections are monotonic";
 
     public override void Committed(PeerProcess process, CommittedEntry entry) => _ledger.Follow(entry.Index);
 
@@ -28,7 +28,7 @@ internal sealed class ObservedElectionsGoForward(HoldingLedger holdings, Happeni
             if (ticket.Watch.Election is not { } observed || page.Error != ErrorCode.Ok || page.Election is not null)
                 continue;
             ElectionState now = _ledger.At(observed.Name, page.Position.Index);
-            Require(now.Equals(observed.Seen), () => $"peer {process.Peer} has told nobody of {observed.Name} at {page.Position.Index}: {now}, and {observed.Seen} before");
+            Require(now.Equals(observed.Seen), () => $"peer {process.Peer} did not report that {observed.Name} changed from {observed.Seen} to {now} by index {page.Position.Index}");
         }
     }
 
@@ -37,7 +37,7 @@ internal sealed class ObservedElectionsGoForward(HoldingLedger holdings, Happeni
         long? index = _ledger.FirstSince(watch.Election, watch.SeenIndex, state);
         Require(
             index is not null,
-            () => $"client {watch.Client.Number} observes {watch.Election} and is shown {state} after {watch.Told} at {watch.SeenIndex}; it is {_ledger.Now(watch.Election)}");
+            () => $"client {watch.Client.Number} observed {state} for {watch.Election} after {watch.Told} at {watch.SeenIndex}; the current state is {_ledger.Now(watch.Election)}");
         watch.SeenIndex = index!.Value;
         watch.Told = state;
         happenings.Count(Happening.LeaderObserved);
@@ -47,6 +47,6 @@ internal sealed class ObservedElectionsGoForward(HoldingLedger holdings, Happeni
     {
         ElectionWatch? behind = world.Clients.OfType<LibraryClient>().SelectMany(client => client.Watches).OfType<ElectionWatch>()
             .FirstOrDefault(watch => !_ledger.Now(watch.Election).Equals(watch.Told));
-        return behind is null ? null : $"client {behind.Client.Number} observes {behind.Election} and was shown {behind.Told}; it is {_ledger.Now(behind.Election)}";
+        return behind is null ? null : $"client {behind.Client.Number} last observed {behind.Told} for {behind.Election}, but the current state is {_ledger.Now(behind.Election)}";
     }
 }

@@ -1,18 +1,18 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Of a lock's readers one at most has the right to upgrade, and while it has, no other waits for an upgrade: so nobody who
-/// upgrades waits for somebody who waits for it.
+/// Checks that at most one reader of a lock has the right to upgrade, and that no other reader waits for an upgrade in
+/// the meantime. Two upgrades therefore never wait for each other.
 /// </summary>
 internal sealed class OneMayUpgrade : Invariant
 {
-    protected override string Name => "one may upgrade";
+    protected override string Name => "at most one upgrader";
 
     public override void Granting(long index, ObservedClaim claim) => Require(
-        !claim.IsUpgradeable || Rival(claim) is null, () => $"entry {index} grants {claim}, which may upgrade, beside {Rival(claim)}");
+        !claim.IsUpgradeable || Rival(claim) is null, () => $"entry {index} grants the upgradeable {claim}, which conflicts with {Rival(claim)}");
 
     public override void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock) => Require(
-        !claim.IsUpgrade || Rival(claim) is null, () => $"entry {index} lets {claim} wait for its upgrade, beside {Rival(claim)}");
+        !claim.IsUpgrade || Rival(claim) is null, () => $"entry {index} queues the upgrade {claim}, which conflicts with {Rival(claim)}");
 
     private static ObservedClaim? Rival(ObservedClaim claim) => claim.View.Holders.Concat(claim.View.Waiting).FirstOrDefault(
         other => other.SessionId != claim.SessionId && (other.IsHeld ? other.IsUpgradeable : other.IsUpgrade));

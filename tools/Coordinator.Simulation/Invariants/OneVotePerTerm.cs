@@ -4,7 +4,9 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A peer votes for one candidate in a term, whatever restarts and activations lie between (Raft §5.2).</summary>
+/// <summary>
+/// Checks that a peer votes for at most one candidate per term, across restarts and activations (Raft §5.2).
+/// </summary>
 internal sealed class OneVotePerTerm : Invariant
 {
     private readonly Dictionary<(PeerId Peer, Term Term), PeerId> _votes = [];
@@ -20,6 +22,6 @@ internal sealed class OneVotePerTerm : Invariant
         if (candidate.IsNone || _votes.TryAdd((process.Peer, message.Term), candidate))
             return;
         PeerId earlier = _votes[(process.Peer, message.Term)];
-        Require(earlier == candidate, () => $"peer {process.Peer} votes for {candidate} in term {message.Term}, and did for {earlier}");
+        Require(earlier == candidate, () => $"peer {process.Peer} votes for {candidate} in term {message.Term}, but already voted for {earlier}");
     }
 }

@@ -2,41 +2,46 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A job as the log's words have made it.</summary>
+/// <summary>The reference model of one job, derived from the log.</summary>
 internal sealed class PlainJob(string name)
 {
     public string Name { get; } = name;
 
-    /// <summary>Each that was ever in force; the last is now.</summary>
+    /// <summary>All schedules that were ever active. The last one is current.</summary>
     public List<(string Text, long Version)> Schedules { get; } = [];
 
     public bool IsPaused { get; set; }
 
-    /// <summary>What each session has put that follows the job.</summary>
+    /// <summary>The schedule that each following session has registered.</summary>
     public Dictionary<long, string> Followers { get; } = [];
 
-    /// <summary>Log time when a follower of the present schedule has last expired; null: none has.</summary>
+    /// <summary>
+    /// The log time at which a follower of the current schedule last expired, or <see langword="null"/> if none has.
+    /// </summary>
     public long? ExpiredUs { get; set; }
 
-    /// <summary>Unix time up to which all counts as started, by the clock of the last leader that has said one.</summary>
+    /// <summary>
+    /// The Unix time up to which all runs count as started, based on the most recent leader clock reading.
+    /// </summary>
     public long LastDueMs { get; set; }
 
-    /// <summary>Unix time: what was due before is not made up for.</summary>
+    /// <summary>The Unix time up to which missed runs are skipped.</summary>
     public long SkippedToMs { get; set; }
 
     public StartedTimes Started { get; } = new();
 
-    /// <summary>Each start that somebody has heard of.</summary>
+    /// <summary>The attempts whose grants were delivered to a client.</summary>
     public HashSet<(long DueMs, int Attempt)> Runs { get; } = [];
 
-    /// <summary>Null: none is going on.</summary>
+    /// <summary>The current run, or <see langword="null"/> if none is in progress.</summary>
     public PlainRun? Run { get; set; }
 
-    /// <summary>May be started though it is no new due time; null: none.</summary>
+    /// <summary>A run that can start without a new due time, or <see langword="null"/> if there is none.</summary>
     public PlainRun? Waiting { get; set; }
 }
 
-/// <param name="Token">0: it has not been started.</param>
-/// <param name="NotBeforeUs">Log time.</param>
-/// <param name="Losses">How often it was lost without an end of another kind in between.</param>
+/// <summary>A run in the reference model.</summary>
+/// <param name="Token">The run's token, or 0 if it has not started.</param>
+/// <param name="NotBeforeUs">The earliest start, in log time.</param>
+/// <param name="Losses">The number of consecutive lost attempts.</param>
 internal sealed record PlainRun(long DueMs, int Attempt, bool IsAskedFor, bool IsAgainIfLost = false, long Token = 0, long SessionId = 0, long NotBeforeUs = 0, int Losses = 0);

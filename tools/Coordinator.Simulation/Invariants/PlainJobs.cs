@@ -4,27 +4,29 @@ using Coordinator.Replica.State;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// What docs/state.md says of scheduled jobs, worked out from the entries in the plainest way: which runs may be started, which schedule is in
-/// force, and what has to be refused. Whether a lock is held it takes from whoever keeps account of that.
+/// A simple reference model of scheduled jobs, following docs/state.md. It determines which runs can start, which
+/// schedule is current and which requests must be rejected.
 /// </summary>
-/// <param name="isHeld">Whether the lock of that name is held with the token.</param>
+/// <param name="isHeld">
+/// Returns whether the lock with a name is held with a token. The model does not track locks itself.
+/// </param>
 internal sealed class PlainJobs(Func<string, long, bool> isHeld)
 {
     private const long ReturnUs = 60_000_000;
     private const long ClocksApartMs = 60_000;
 
-    /// <summary>After so many losses.</summary>
+    /// <summary>The retry delay, indexed by the number of consecutive losses.</summary>
     private static readonly long[] WaitsUs = [0, 0, 10_000_000, 20_000_000, 40_000_000, 80_000_000, 160_000_000, 300_000_000];
 
     private readonly SortedDictionary<string, PlainJob> _jobs = new(StringComparer.Ordinal);
 
     public IEnumerable<PlainJob> All => _jobs.Values;
 
-    /// <summary>The entry has been applied, and was no repeat.</summary>
-    /// <returns>What is wrong with its result; null: nothing.</returns>
+    /// <summary>Applies an entry that was not a retry.</summary>
+    /// <returns>A description of what is wrong with its result, or <see langword="null"/> if it is correct.</returns>
     public string? Follow(long index, long logTimeUs, Command? command, CommandResult result, IReadOnlyList<EndedSession> ended)
     {
-        // The stamp ends them before the command, which ends others itself.
+        // Expired sessions end before the command runs. The command itself ends the other sessions.
         foreach (EndedSession session in ended.Where(session => session.Reason == SessionEndReason.Expired))
             EndSession(session, logTimeUs);
         ErrorCode? expected = command switch
@@ -39,13 +41,16 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
         foreach (EndedSession session in ended.Where(session => session.Reason != SessionEndReason.Expired))
             EndSession(session, logTimeUs);
         if (expected is { } code && !Fits(code, result))
-            return $"entry {index} comes to {result}, and has to come to {code}: {command}";
+            return $"entry {index} has the result {result}, but expected {code}: {command}";
         return command?.PutJob is { } done && result.Error == ErrorCode.Ok && result.Token != _jobs[done.Name].Schedules[^1].Version
-            ? $"entry {index} tells version {result.Token} of a schedule that is at {_jobs[done.Name].Schedules[^1].Version}"
+            ? $"entry {index} reports schedule version {result.Token}, but expected {_jobs[done.Name].Schedules[^1].Version}"
             : null;
     }
 
-    /// <summary>Null: the state has just these jobs, and they are as they have to be.</summary>
+    /// <summary>
+    /// Compares the state's jobs with the model. Returns a description of the difference, or <see langword="null"/> if
+    /// they match.
+    /// </summary>
     public string? FindDifference(CoordinationState state)
     {
         var present = new List<string>();
@@ -60,10 +65,13 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
         string expected = string.Join('\n', _jobs.Values.Select(job => string.Join(
             ' ', job.Name, job.Schedules[^1].Text, job.Schedules[^1].Version, job.LastDueMs, job.IsPaused, job.Run?.Token, job.Run?.Attempt,
             job.Waiting?.DueMs, job.Waiting?.Attempt, job.Waiting?.NotBeforeUs, string.Join(',', job.Followers.Keys.Order()), true)));
-        return there == expected ? null : $"jobs are\n{there}\nand have to be\n{expected}";
+        return there == expected ? null : $"the jobs are\n{there}\nbut expected\n{expected}";
     }
 
-    /// <summary>A run that may be started may still find its lock taken, or its session full.</summary>
+    /// <summary>
+    /// Returns whether a result is acceptable. A run that is allowed to start can still fail because its lock is taken
+    /// or its session is at its limit.
+    /// </summary>
     private static bool Fits(ErrorCode expected, CommandResult result) => expected == result.Error
         || (expected == ErrorCode.Ok && result.Error is ErrorCode.LockNotAcquired or ErrorCode.LockAlreadyHeld or ErrorCode.TooManyHoldings
             or ErrorCode.GrantsHeldBack);
@@ -132,7 +140,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
             : ErrorCode.Ok;
         if (result.Outcome != Outcome.Granted)
             return expected;
-        // Two at a time, or what must not be started: the second is told by the result.
+        // Two runs must not overlap. Any other forbidden start is detected by comparing the result.
         if (job.Run is not null)
             return ErrorCode.LockNotAcquired;
         job.Run = (waiting ?? new PlainRun(start.DueUnixMs, Attempt: 1, IsAskedFor: false)) with
@@ -145,7 +153,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
             job.Waiting = null;
         job.Started.Add(start.DueUnixMs);
         GoByClock(job, start.AsOfUnixMs, dueMs: 0);
-        // Whatever clocks have shown.
+        // An attempt must never start twice, regardless of the clocks.
         return job.Runs.Add((job.Run.DueMs, job.Run.Attempt)) ? expected : ErrorCode.RunAlreadyStarted;
     }
 
@@ -158,7 +166,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
 
     private static long BeginningAt(long unixMs, long dueMs) => Math.Max(1, dueMs == 0 ? unixMs : Math.Min(unixMs, dueMs - 1));
 
-    /// <summary>By the command, whatever that was.</summary>
+    /// <summary>Ends a run whose lock the command released in any way.</summary>
     private static void EndRun(PlainJob job, Command? command, long logTimeUs)
     {
         bool isTakenBack = command is { CancelWait: not null } or { ReleaseLock.Unused: true };

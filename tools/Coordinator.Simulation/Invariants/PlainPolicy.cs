@@ -2,30 +2,39 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>An access policy, read in the plainest way there is, as docs/access.md says it: a second opinion on the product's own.</summary>
+/// <summary>
+/// A simple reference implementation of an access policy, following docs/access.md and independent of the product's
+/// implementation.
+/// </summary>
 internal sealed class PlainPolicy(AccessPolicy policy)
 {
-    /// <summary>Nobody is asked who it is.</summary>
+    /// <summary>The disabled policy, which requires no authentication.</summary>
     public static readonly PlainPolicy None = new(new AccessPolicy());
 
     public AccessPolicy Source => policy;
 
-    /// <summary>Of all names of the kind that begin so.</summary>
+    /// <summary>Returns whether an identity has a permission for all names of a kind with a prefix.</summary>
     public bool May(Identity who, Permission permission, AccessKind kind, string prefix) => IsFree(who) || GrantsOf(who).Any(grant =>
         (grant.Permissions.Contains(permission) || (permission == Permission.Observe && grant.Permissions.Contains(Permission.Hold)))
         && Covers(grant, kind, prefix));
 
     public bool May(Identity who, Permission permission, HoldingKind kind, string prefix) => May(who, permission, KindOf(kind), prefix);
 
-    /// <summary>Whatever the name.</summary>
+    /// <summary>Returns whether an identity has a permission for at least one name.</summary>
     public bool MaySomewhere(Identity who, Permission permission) =>
         IsFree(who) || GrantsOf(who).Any(grant => grant.Permissions.Contains(permission));
 
-    /// <summary>All names of all kinds: then sessions and forced releases may be seen too.</summary>
+    /// <summary>
+    /// Returns whether an identity can observe all names of all kinds, which also lets it see sessions and forced
+    /// releases.
+    /// </summary>
     public bool MayObserveAll(Identity who) => IsFree(who) || Enum.GetValues<AccessKind>().All(kind =>
         GrantsOf(who).Any(grant => grant.Permissions.Contains(Permission.Observe) && Covers(grant, kind, "")));
 
-    /// <summary>Whoever may do anything, if it has a name; a stranger has to be allowed to hold or to write.</summary>
+    /// <summary>
+    /// Returns whether an identity can have a session. A named identity needs any grant, and an anonymous caller needs
+    /// hold or write permission.
+    /// </summary>
     public bool MayHaveSession(Identity who) => IsFree(who) || (who.Name.Length > 0
         ? GrantsOf(who).Any()
         : MaySomewhere(who, Permission.Hold) || MaySomewhere(who, Permission.Write));

@@ -3,12 +3,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>The quotas of an access policy, read in the plainest way there is, as docs/access.md says them: a second opinion on the product's own.</summary>
+/// <summary>
+/// A simple reference implementation of quotas, following docs/access.md and independent of the product's
+/// implementation.
+/// </summary>
 internal static class PlainQuotas
 {
     public static readonly QuotaKind[] Kinds = Enum.GetValues<QuotaKind>();
 
-    /// <summary>Null: there is none.</summary>
+    /// <summary>Returns the applicable limit, or <see langword="null"/> if there is none.</summary>
     public static long? LimitOf(AccessPolicy policy, Identity who, QuotaKind kind)
     {
         Func<AccessQuota, bool>[] fromMostParticular =

@@ -7,12 +7,12 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Who rests has nothing that could become due, and asks nothing of its storage; when the leader rests, all members have
-/// stored all that there is, and that it is committed (rule 24).
+/// Checks that a quiesced peer has no pending deadlines and no pending storage operations. When the leader quiesces,
+/// all members must have stored the whole log and its commit index (rule 24).
 /// </summary>
 internal sealed class QuiescedPeersHaveNothingPending(Func<World> world) : Invariant
 {
-    protected override string Name => "rest is earned";
+    protected override string Name => "quiesced peers have nothing pending";
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
@@ -20,10 +20,10 @@ internal sealed class QuiescedPeersHaveNothingPending(Func<World> world) : Invar
             return;
         Require(
             machine.State.NextDueUs == long.MaxValue,
-            () => $"peer {process.Peer}.{process.Epoch} rests at log time {machine.State.LogTimeUs}, and something is due at {machine.State.NextDueUs}");
+            () => $"peer {process.Peer}.{process.Epoch} is quiesced at log time {machine.State.LogTimeUs}, but has a deadline at {machine.State.NextDueUs}");
         Require(
             effects is { Persist: null, ReadEpoch: null, WriteSnapshot: null, RecordWitness: null, Reactivate: null },
-            () => $"peer {process.Peer}.{process.Epoch} rests, and waits for its storage");
+            () => $"peer {process.Peer}.{process.Epoch} is quiesced, but has a pending storage operation");
         if (!machine.IsLeader)
             return;
         foreach (PeerRecord member in machine.State.Membership.Peers)
@@ -38,6 +38,6 @@ internal sealed class QuiescedPeersHaveNothingPending(Func<World> world) : Invar
         bool isCompacted = row.Pointer.Index > raft.LastIndex;
         Require(
             isCompacted || (row.TermAt(raft.LastIndex) == raft.LastTerm && row.HardState.Commit >= raft.CommitIndex),
-            () => $"leader {leader.Peer}.{leader.Epoch} rests at {raft.LastIndex}, and peer {row.Key.Peer} has stored {row.LastIndex}, {row.HardState}");
+            () => $"leader {leader.Peer}.{leader.Epoch} is quiesced at index {raft.LastIndex}, but peer {row.Key.Peer} has stored {row.LastIndex}, {row.HardState}");
     }
 }

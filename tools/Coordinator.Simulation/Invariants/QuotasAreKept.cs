@@ -5,8 +5,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Nothing applied takes anybody, or any names, above the quota of its place in the log, and nothing is refused for one that would not
-/// have been exceeded. What each replica counts is what there is.
+/// Checks that no entry takes an identity or prefix above the quota at its log position, and that no request is
+/// rejected for a quota that it would not exceed. Each replica's usage counts must match the actual usage.
 /// </summary>
 internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings, ConfigLedger config, Happenings happenings) : Invariant
 {
@@ -14,13 +14,15 @@ internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings,
 
     private readonly HashSet<(long Session, long Request)> _asked = [];
 
-    /// <summary>The identity that has put each key last; null: an operator, who has no quota.</summary>
+    /// <summary>
+    /// The identity that last wrote each key, or <see langword="null"/> for an operator, which has no quotas.
+    /// </summary>
     private readonly Dictionary<string, string?> _writers = [];
 
-    /// <summary>As of the last entry.</summary>
+    /// <summary>The usage as of the previous entry.</summary>
     private Dictionary<(string Identity, string? Prefix, QuotaKind Kind), long> _before = [];
 
-    protected override string Name => "quotas are kept";
+    protected override string Name => "quotas are enforced";
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
@@ -67,7 +69,7 @@ internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings,
                 : null;
             Require(
                 now <= Math.Max(limit ?? long.MaxValue, _before.GetValueOrDefault(what)),
-                () => $"entry {entry.Index} takes {what} to {now}, above the quota of {limit}: {entry.Command}");
+                () => $"entry {entry.Index} raises {what} to {now}, above the quota of {limit}: {entry.Command}");
         }
     }
 
@@ -78,10 +80,10 @@ internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings,
         long before = _before.GetValueOrDefault((quota.HasPrefix ? "" : who.Name, prefix, quota.Kind));
         Require(
             quota.Limit == limit && before + AddedBy(entry.Command!, quota.Kind) > limit,
-            () => $"entry {entry.Index} is refused for a quota of {limit}, of which {before} are used: {entry.Result} {entry.Command}");
+            () => $"entry {entry.Index} is wrongly rejected for a quota of {limit}, of which {before} is used: {entry.Result} {entry.Command}");
     }
 
-    /// <summary>At the most.</summary>
+    /// <summary>Returns an upper bound on the usage that a command adds.</summary>
     private static long AddedBy(Command command, QuotaKind kind) => command switch
     {
         { AcquireLock: { } acquire } => 1 + acquire.Also.Count,

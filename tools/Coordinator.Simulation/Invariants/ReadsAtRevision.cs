@@ -4,11 +4,11 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>
-/// A read at a revision gives, on any replica, exactly what the log says was so at it; Compacted only if it was compacted at
-/// the index that the answer names; and that it is in the future only if the group, not the replica alone, had not come so
-/// far (rule 22).
-/// </summary>
+/// <summary>Checks that a read at a revision returns, on any replica, exactly the state at that revision.</summary>
+/// <remarks>
+/// It fails as compacted only if the revision was compacted at the response's index. It fails as a future revision only
+/// if the whole group, and not just the replica, had not reached that revision (rule 22).
+/// </remarks>
 internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings) : Invariant
 {
     protected override string Name => "reads at a revision";
@@ -23,11 +23,11 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
         long compacted = ledger.CompactedAt(answer.Position.Index);
         Require(
             answer.Error == ErrorCode.Compacted == revision < compacted,
-            () => $"{asked}: {answer.Error}, it was compacted up to {compacted}");
+            () => $"{asked}: got {answer.Error}, but the history was compacted up to {compacted}");
         if (answer.Error == ErrorCode.Compacted)
         {
             happenings.Count(Happening.ReadCompacted);
-            Require(answer.CompactedRevision == compacted, () => $"{asked}: compacted up to {answer.CompactedRevision}, it was {compacted}");
+            Require(answer.CompactedRevision == compacted, () => $"{asked}: got the compacted revision {answer.CompactedRevision}, but expected {compacted}");
         }
         else if (answer.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
         {
@@ -39,12 +39,12 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
     private void CheckFuture(Query query, long revision, long floorIndex, QueryAnswer answer, string asked)
     {
         bool isFuture = revision > ledger.RevisionAt(answer.Position.Index);
-        Require(answer.Error == ErrorCode.RevisionInFuture == isFuture, () => $"{asked}: {answer.Error}, the group was at {ledger.RevisionAt(answer.Position.Index)}");
+        Require(answer.Error == ErrorCode.RevisionInFuture == isFuture, () => $"{asked}: got {answer.Error}, but the group was at revision {ledger.RevisionAt(answer.Position.Index)}");
         if (!isFuture)
             return;
         happenings.Count(Happening.ReadInFuture);
-        Require(!query.Serializable, () => $"{asked}: in the future, by a replica that speaks for itself");
-        Require(revision > ledger.RevisionAt(floorIndex), () => $"{asked}: in the future, and was acknowledged when it was asked for");
+        Require(!query.Serializable, () => $"{asked}: a serializable read reported a future revision without consulting the group");
+        Require(revision > ledger.RevisionAt(floorIndex), () => $"{asked}: reported as a future revision, but it was acknowledged before the read started");
     }
 
     private void CheckContents(Query query, long revision, QueryAnswer answer, string asked)
@@ -54,8 +54,8 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
             : [.. ledger.AllKeys(query.ListConfig.Prefix).Select(key => ledger.AtRevision(key, revision)?.Entry)];
         ConfigEntry[] expected = [.. all.OfType<ConfigEntry>()];
         if (query.ListConfig is { CountOnly: true })
-            Require(answer.Count == expected.Length, () => $"{asked}: {answer.Count} keys, there were {expected.Length}");
+            Require(answer.Count == expected.Length, () => $"{asked}: got {answer.Count} keys, but expected {expected.Length}");
         else
-            Require(answer.Entries.SequenceEqual(expected), () => $"{asked}: {string.Join(' ', answer.Entries)}; it was {string.Join(' ', expected.AsEnumerable())}");
+            Require(answer.Entries.SequenceEqual(expected), () => $"{asked}: got {string.Join(' ', answer.Entries)}, but expected {string.Join(' ', expected.AsEnumerable())}");
     }
 }

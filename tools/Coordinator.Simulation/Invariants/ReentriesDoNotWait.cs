@@ -3,7 +3,10 @@ using Coordinator.Simulation.Clients;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A client enters a re-entrant lock in the session that holds it. In any other session it would wait for itself.</summary>
+/// <summary>
+/// Checks that a client reenters a reentrant lock in the session that holds it. In any other session, the client would
+/// wait for itself.
+/// </summary>
 internal sealed class ReentriesDoNotWait : Invariant
 {
     protected override string Name => "re-entries do not wait";
@@ -18,6 +21,6 @@ internal sealed class ReentriesDoNotWait : Invariant
         long[] holders = [.. library.Holdings.Where(holding => holding.Name == name).Select(holding => holding.Session.Id)];
         Require(
             holders.Length == 0 || holders.Contains(command.SessionId),
-            () => $"client {client.Number} enters {name} in session {command.SessionId}, and holds it in session {holders[0]}");
+            () => $"client {client.Number} reenters {name} in session {command.SessionId}, but holds it in session {holders[0]}");
     }
 }

@@ -4,23 +4,30 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// What was released to whom, and when: a second opinion that uses no code of releases. What a release changes, and for whom, its releaser says;
-/// of the committed entries it reads only which release is in which state.
+/// A reference model of which rollouts were active for which labels and when. It uses none of the product's rollout
+/// code. The initiating client declares each rollout's changes and target, and only the rollout states are read from
+/// the committed entries.
 /// </summary>
 internal sealed class ReleaseLedger
 {
     private readonly Dictionary<string, IntendedRelease> _intended = new(StringComparer.Ordinal);
     private readonly List<IntendedRelease> _out = [];
 
-    /// <summary>All that were ever put out for a label, in that order.</summary>
+    /// <summary>All rollouts that were ever started for a label, in start order.</summary>
     public IReadOnlyList<IntendedRelease> PutOut => _out;
 
     public void Intend(IntendedRelease release) => _intended.Add(release.Id, release);
 
-    /// <summary>Whose value it is; null: that of a plain put.</summary>
+    /// <summary>
+    /// Returns the rollout that a value belongs to, or <see langword="null"/> for the value of a plain put.
+    /// </summary>
     public IntendedRelease? ReleaseOf(string value) => _intended.GetValueOrDefault(value.Split(':')[0]);
 
-    /// <returns>The release that the change is about, and its state now; null: it is about none, or about a draft.</returns>
+    /// <summary>Applies a key change.</summary>
+    /// <returns>
+    /// The affected rollout and its new state, or <see langword="null"/> if the change affects no rollout or only a
+    /// draft.
+    /// </returns>
     public (IntendedRelease Release, string State)? Follow(string key, ConfigVersion version)
     {
         if (!key.StartsWith(ReleaseWorkload.Folder, StringComparison.Ordinal) || !key.EndsWith("~release", StringComparison.Ordinal))

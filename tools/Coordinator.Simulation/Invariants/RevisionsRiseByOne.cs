@@ -6,8 +6,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Each command that changes something takes one revision, and so does the end of a session with keys; nothing else does.
-/// Each replica counts alike, and a result names the revision that its command made.
+/// Checks that each command that changes the configuration, and each end of a session with bound keys, creates exactly
+/// one revision. Nothing else creates one. All replicas agree on the revision, and a result reports the revision that
+/// its command created.
 /// </summary>
 internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigLedger ledger) : Invariant
 {
@@ -18,7 +19,7 @@ internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigLedger ledger) 
         long made = ledger.LastRevisionOfCommand;
         Require(
             made == 0 || entry.Result.Revision == made,
-            () => $"entry {entry.Index} names revision {entry.Result.Revision}, it made {made}");
+            () => $"entry {entry.Index} reports revision {entry.Result.Revision}, but created revision {made}");
     }
 
     public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
@@ -32,6 +33,6 @@ internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigLedger ledger) 
         if (process.Owner.IsAltered || log.Find(state.AppliedIndex) is null)
             return;
         long revision = ledger.RevisionAt(state.AppliedIndex);
-        Require(state.Revision == revision, () => $"peer {process.Peer} is at revision {state.Revision} after {state.AppliedIndex}, the log at {revision}");
+        Require(state.Revision == revision, () => $"peer {process.Peer} is at revision {state.Revision} after entry {state.AppliedIndex}, but the log implies {revision}");
     }
 }

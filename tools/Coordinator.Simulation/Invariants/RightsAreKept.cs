@@ -7,16 +7,19 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Nothing applied exceeds the rights of its place in the log, and nothing is refused that they allow; no session, wait or holding
-/// outlives the right to it, and none ends without need; nobody reads or watches what the answering replica's place in the log forbids
-/// him (rule 28). A repeat is told what the first time came to.
+/// Checks that every command, read and watch is allowed if and only if the policy at its log position allows it (rule
+/// 28).
 /// </summary>
+/// <remarks>
+/// No session, wait or grant outlives its permission, and none is ended without cause. A retry gets the result of the
+/// first attempt.
+/// </remarks>
 internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings, Happenings happenings) : Invariant
 {
-    /// <summary>Of each request, whether it was allowed; of a wait, whether it still was in the end.</summary>
+    /// <summary>Whether each request was allowed. For a wait, whether it was still allowed when it ended.</summary>
     private readonly Dictionary<(long Session, long Request), bool> _allowed = [];
 
-    protected override string Name => "rights are kept";
+    protected override string Name => "permissions are enforced";
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
@@ -32,9 +35,9 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
         CheckCommand(entry, command, who);
     }
 
-    /// <summary>With the policy of this very entry, if it brings one.</summary>
+    /// <summary>Checks a grant against the policy after this entry, which may itself change the policy.</summary>
     public override void Granting(long index, ObservedClaim claim) => Require(
-        MayHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no right to it");
+        MayHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no permission for it");
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
@@ -61,7 +64,7 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
         ErrorCode error = entry.Result.Error;
         if (command.SessionId != 0 && !IsOwn(before, command.SessionId, who))
         {
-            Require(error == ErrorCode.SessionNotFound, () => $"entry {entry.Index} is {error} in another one's session: {command}");
+            Require(error == ErrorCode.SessionNotFound, () => $"entry {entry.Index} has the result {error} in another identity's session: {command}");
             return;
         }
         if (!HoldingLedger.IsExecuted(error))
@@ -71,7 +74,7 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
             isAllowed = _allowed[(command.SessionId, command.RequestId)];
         Require(
             HoldingLedger.IsForbidden(error) != isAllowed,
-            () => $"entry {entry.Index} comes to {error}, and {(isAllowed ? "is" : "is not")} allowed: {command}");
+            () => $"entry {entry.Index} has the result {error}, but {(isAllowed ? "is" : "is not")} allowed: {command}");
         if (!isAllowed)
             happenings.Count(Happening.RequestForbidden);
     }
@@ -81,36 +84,36 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
         happenings.Count(Happening.AccessPolicyPut);
         PlainPolicy now = rights.PolicyAt(entry.Index);
         foreach (ObservedClaim claim in holdings.Held.Concat(holdings.Waiting))
-            Require(MayHold(entry.Index, claim), () => $"{claim} outlives the right to it, which entry {entry.Index} has taken away");
+            Require(MayHold(entry.Index, claim), () => $"{claim} outlives its permission, which entry {entry.Index} revoked");
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
         {
             Require(
                 now.MayHaveSession(rights.OwnerOf(session)!),
-                () => $"session {session} outlives the right to it, which entry {entry.Index} has taken away");
+                () => $"session {session} outlives its permission, which entry {entry.Index} revoked");
         }
         foreach (EndedSession ended in entry.SessionsEnded.Where(ended => ended.Reason == SessionEndReason.Revoked))
         {
             Require(
                 rights.OwnerOf(ended.SessionId) is { } owner && !now.MayHaveSession(owner),
-                () => $"entry {entry.Index} ends session {ended.SessionId}, whose owner may have it");
+                () => $"entry {entry.Index} ends session {ended.SessionId}, whose owner is allowed to have it");
         }
         foreach (HoldingEnded ended in entry.HoldingsEnded.Where(ended => ended.Reason == HoldingEndReason.Forced))
         {
-            // A lease from before the group knew rights is nobody's until it is renewed.
+            // A lease from before the group supported access control has no owner until it is renewed.
             if (rights.OwnerOf(ended.SessionId != 0 ? ended.SessionId : ended.Token) is not { Operator: false } owner)
                 continue;
             happenings.Count(Happening.HoldingForbidden);
             Require(
                 !now.May(owner, Permission.Hold, ended.Kind, ended.Name),
-                () => $"entry {entry.Index} ends {ended}, which its owner may hold");
+                () => $"entry {entry.Index} ends {ended}, which its owner is allowed to hold");
         }
     }
 
     private void CheckAnswer(PeerProcess process, object asked, ErrorCode error, bool isAllowed)
     {
         bool isTold = error is ErrorCode.Ok or ErrorCode.KeyNotFound or ErrorCode.LockNotFound or ErrorCode.Compacted;
-        Require(isAllowed || !isTold, () => $"peer {process.Peer} answers {error}, which is not allowed: {asked}");
-        Require(!isAllowed || !HoldingLedger.IsForbidden(error), () => $"peer {process.Peer} answers {error}, and it is allowed: {asked}");
+        Require(isAllowed || !isTold, () => $"peer {process.Peer} responds with {error} to a request that is not allowed: {asked}");
+        Require(!isAllowed || !HoldingLedger.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
     }
 
     private bool MayHold(long index, ObservedClaim claim) =>
@@ -130,7 +133,7 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
             { ReleaseLease: { } lease } => MayHold(HoldingKind.Lease, lease.Name),
             { PutConfig: { } put } => policy.May(who, Permission.Write, AccessKind.Config, put.Key),
             { DeleteConfig: { } delete } => policy.May(who, Permission.Write, AccessKind.Config, delete.Key),
-            // Operators do the rest, but for what ends something of one's own.
+            // Any other command either comes from an operator or ends something that the caller owns.
             _ => true,
         };
 

@@ -2,19 +2,22 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Which access policy held after each entry, and whose each session and lease is: read from the committed entries alone.</summary>
+/// <summary>
+/// Records the access policy after each entry and the owner of each session and lease, using only the committed
+/// entries.
+/// </summary>
 internal sealed class RightsLedger
 {
     private static readonly Identity Nobody = new();
 
     private readonly List<(long Index, PlainPolicy Policy)> _policies = [];
 
-    /// <summary>By the index of the entry that made the session or the lease: that is its id.</summary>
+    /// <summary>The owners by session or lease ID, which is the index of the entry that created it.</summary>
     private readonly SortedDictionary<long, Identity> _owners = [];
 
     public bool HasPolicy => _policies.Count > 0;
 
-    /// <summary>Sessions and leases that ever were.</summary>
+    /// <summary>The IDs of all sessions and leases that ever existed.</summary>
     public IEnumerable<long> Owned => _owners.Keys;
 
     public void Follow(CommittedEntry entry)
@@ -29,9 +32,9 @@ internal sealed class RightsLedger
             _owners.TryAdd(entry.Result.Token, command.Identity ?? Nobody);
     }
 
-    /// <summary>After the entry.</summary>
+    /// <summary>Returns the policy after an entry.</summary>
     public PlainPolicy PolicyAt(long index) => _policies.FindLast(known => known.Index <= index).Policy ?? PlainPolicy.None;
 
-    /// <summary>Null: there never was such a session or lease.</summary>
+    /// <summary>Returns the owner of a session or lease, or <see langword="null"/> if it never existed.</summary>
     public Identity? OwnerOf(long id) => _owners.GetValueOrDefault(id);
 }

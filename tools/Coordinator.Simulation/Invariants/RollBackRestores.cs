@@ -5,15 +5,16 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// After a roll-back each key of the prefix has the value that it had at the revision, or is gone if it had none; but keys
-/// that are bound to a session stay as they are, and come back from no revision. It is refused only if that can't be read.
+/// Checks that after a rollback, each key under the prefix has its value from the target revision, or is deleted if it
+/// had none. Keys that are bound to a session are neither changed nor restored. A rollback is rejected only if its
+/// revision is unreadable or it changes too many keys.
 /// </summary>
 internal sealed class RollBackRestores(ConfigLedger ledger) : Invariant
 {
     private readonly Dictionary<string, ConfigEntry> _bound = new(StringComparer.Ordinal);
     private RollBackConfig? _rollBack;
 
-    protected override string Name => "a roll-back restores";
+    protected override string Name => "rollback restores the prefix";
 
     public override void Configuring(CommittedEntry entry)
     {
@@ -31,7 +32,7 @@ internal sealed class RollBackRestores(ConfigLedger ledger) : Invariant
             : ErrorCode.Ok;
         Require(
             entry.Result.Error == expected || (expected == ErrorCode.Ok && entry.Result.Error == ErrorCode.TooManyKeys),
-            () => $"entry {entry.Index} rolls back to {asked.Revision}: {entry.Result.Error} instead of {expected}");
+            () => $"entry {entry.Index} rolls back to {asked.Revision}: expected {expected}, but got {entry.Result.Error}");
     }
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
@@ -50,7 +51,7 @@ internal sealed class RollBackRestores(ConfigLedger ledger) : Invariant
                 ? now is null
                 : now is not null && now.Value.Equals(expected.Value) && now.ContentType == expected.ContentType
                     && now.SessionId == expected.SessionId;
-            Require(isSame, () => $"entry {entry.Index} rolls back to {rollBack.Revision}: {key} is at {now?.ModifyRevision.ToString() ?? "none"}, and was {expected?.ToString() ?? "not there"}");
+            Require(isSame, () => $"entry {entry.Index} rolls back to {rollBack.Revision}: {key} is at revision {now?.ModifyRevision.ToString() ?? "none"}, but expected {expected?.ToString() ?? "no key"}");
         }
     }
 }

@@ -6,8 +6,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Snapshots of one index have the same bytes on every replica, and hold the whole state: whoever reads one writes it again.
-/// Looked at after the replica's next turn: they are written while its state goes on.
+/// Checks that snapshots at the same index are identical on every replica, and that reading and rewriting a snapshot
+/// reproduces it. A snapshot is checked after the replica's next turn, because it is serialized while the state keeps
+/// changing.
 /// </summary>
 internal sealed class SnapshotsAgree : Invariant
 {
@@ -24,7 +25,7 @@ internal sealed class SnapshotsAgree : Invariant
             _taken.Add(process, begun.Source);
     }
 
-    /// <summary>Of processes that have had no turn since.</summary>
+    /// <summary>Checks the snapshots of processes that have had no further turn.</summary>
     public override void AtEnd(World world)
     {
         foreach ((PeerProcess process, SnapshotSource taken) in _taken)
@@ -39,10 +40,10 @@ internal sealed class SnapshotsAgree : Invariant
         {
             var again = new ArrayBufferWriter<byte>(data.Length);
             CoordinationState.ReadSnapshot(data).WriteSnapshot(again);
-            Require(again.WrittenSpan.SequenceEqual(data), () => $"the snapshot {index} of peer {process.Peer} does not hold the whole state");
+            Require(again.WrittenSpan.SequenceEqual(data), () => $"snapshot {index} of peer {process.Peer} does not round-trip");
             return;
         }
         (PeerProcess by, byte[] first) = _first[index];
-        Require(first.AsSpan().SequenceEqual(data), () => $"peers {by.Peer} and {process.Peer} have different snapshots {index}");
+        Require(first.AsSpan().SequenceEqual(data), () => $"peers {by.Peer} and {process.Peer} have different snapshots at index {index}");
     }
 }

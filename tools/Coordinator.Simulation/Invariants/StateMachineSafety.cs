@@ -6,8 +6,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// No two replicas apply different entries at one index (Raft §5.4.3), nor come to different ends with the same one: the
-/// rolling hash of the state agrees at every index, snapshots included (rule 9).
+/// Checks that no two replicas apply different entries at the same index (Raft §5.4.3) or reach different states from
+/// the same entry. The running state hash must agree at every index, including after snapshots (rule 9).
 /// </summary>
 internal sealed class StateMachineSafety(CommittedLog log) : Invariant
 {
@@ -15,21 +15,21 @@ internal sealed class StateMachineSafety(CommittedLog log) : Invariant
 
     public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
     {
-        // Until it is found it is wrong, and does not count.
+        // A tampered replica is expected to be wrong until it is detected.
         if (process.Owner.IsAltered)
             return;
         Entry applied = entry;
         bool isSame = known.Entry.Term == entry.Term && known.Entry.Type == entry.Type && known.Entry.Stamp == entry.Stamp
             && (known.Entry.Data.Equals(entry.Data) || known.Entry.Data.Span.SequenceEqual(entry.Data.Span));
-        Require(isSame, () => $"peer {process.Peer} applies {applied.Index} of term {applied.Term}, others of term {known.Entry.Term}");
+        Require(isSame, () => $"peer {process.Peer} applies entry {applied.Index} of term {applied.Term}, but other peers applied a different entry of term {known.Entry.Term}");
         known.Hash ??= hash;
-        Require(known.Hash == hash, () => $"peer {process.Peer} came to another state at {applied.Index}");
+        Require(known.Hash == hash, () => $"peer {process.Peer} reached a different state at index {applied.Index}");
     }
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
         CoordinationState state = process.Machine!.State;
         if (!process.Owner.IsAltered && log.Find(state.AppliedIndex) is { } known)
-            Require(known.Hash == state.Hash, () => $"peer {process.Peer} is in another state at {state.AppliedIndex}");
+            Require(known.Hash == state.Hash, () => $"peer {process.Peer} has a different state at index {state.AppliedIndex}");
     }
 }

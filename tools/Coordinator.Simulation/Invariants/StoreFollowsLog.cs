@@ -4,7 +4,10 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>The keys that an entry changes are afterwards what the log makes of them; at the end all keys are, on every replica.</summary>
+/// <summary>
+/// Checks that the keys that an entry changes match the reference model afterward. At the end, all keys must match on
+/// every replica.
+/// </summary>
 internal sealed class StoreFollowsLog(ConfigLedger ledger) : Invariant
 {
     protected override string Name => "the store follows the log";
@@ -26,7 +29,7 @@ internal sealed class StoreFollowsLog(ConfigLedger ledger) : Invariant
             foreach (string key in ledger.AllKeys(""))
                 Check(process, key);
             long expected = ledger.Keys("").Count();
-            Require(machine.State.Config.Records.Count == expected, () => $"peer {peer.Id} has {machine.State.Config.Records.Count} keys, by the log it is {expected}");
+            Require(machine.State.Config.Records.Count == expected, () => $"peer {peer.Id} has {machine.State.Config.Records.Count} keys, but the log implies {expected}");
         }
     }
 
@@ -35,6 +38,6 @@ internal sealed class StoreFollowsLog(ConfigLedger ledger) : Invariant
         ConfigRecord? record = process.Machine!.State.Config.Find(key);
         ConfigEntry? stored = record is null ? null : ConfigQueries.Describe(key, record, keysOnly: false);
         ConfigEntry? expected = ledger.Find(key);
-        Require(Equals(stored, expected), () => $"peer {process.Peer} has {stored?.ToString() ?? $"no {key}"}, by the log it is {expected?.ToString() ?? "none"}");
+        Require(Equals(stored, expected), () => $"peer {process.Peer} has {stored?.ToString() ?? $"no {key}"}, but the log implies {expected?.ToString() ?? "none"}");
     }
 }

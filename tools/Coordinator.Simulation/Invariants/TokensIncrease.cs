@@ -1,8 +1,9 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A token is the index of the entry that granted; an exclusive one is above all before it, those of one entry are the
-/// same; the floor is the lowest token still held, its own if there is no other (rule 18).
+/// Checks that a token is the index of the granting entry and that an exclusive token is greater than all earlier
+/// tokens. Grants from one entry share a token. The floor is the lowest token still held, which can be the grant's own
+/// (rule 18).
 /// </summary>
 internal sealed class TokensIncrease : Invariant
 {
@@ -12,9 +13,9 @@ internal sealed class TokensIncrease : Invariant
     {
         long last = claim.View.LastToken;
         bool isExclusive = !claim.IsShared && claim.Permits == 0;
-        Require(claim.Token == index, () => $"entry {index} grants {claim}");
+        Require(claim.Token == index, () => $"entry {index} grants {claim}, whose token is not the entry's index");
         Require(claim.Token > last || (!isExclusive && claim.Token == last), () => $"{claim} follows token {last}");
         long floor = claim.View.Holders.Select(held => held.Token).Append(claim.Token).Min();
-        Require(claim.Floor == floor, () => $"{claim} has floor {claim.Floor}, the lowest token held is {floor}");
+        Require(claim.Floor == floor, () => $"{claim} has the floor {claim.Floor}, but the lowest held token is {floor}");
     }
 }

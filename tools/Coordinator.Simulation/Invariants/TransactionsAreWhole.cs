@@ -3,12 +3,12 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A transaction does the branch that its compares decide at its place in the log, all of it, and tells what each operation
-/// found there.
+/// Checks that a transaction executes the whole branch that its comparisons select at its log position, and reports the
+/// correct result for each operation.
 /// </summary>
 internal sealed class TransactionsAreWhole(ConfigLedger ledger) : Invariant
 {
-    protected override string Name => "transactions are whole";
+    protected override string Name => "transactions are atomic";
 
     public override void Configuring(CommittedEntry entry)
     {
@@ -16,11 +16,11 @@ internal sealed class TransactionsAreWhole(ConfigLedger ledger) : Invariant
             return;
         bool holds = ConfigTrial.Holds(transaction, ledger);
         Outcome expected = holds ? Outcome.Done : Outcome.DoneElse;
-        Require(entry.Result.Outcome == expected, () => $"entry {entry.Index} is {entry.Result.Outcome}, its compares say {expected}: {transaction}");
+        Require(entry.Result.Outcome == expected, () => $"entry {entry.Index} has the outcome {entry.Result.Outcome}, but its comparisons imply {expected}: {transaction}");
         var trial = new ConfigTrial(ledger, entry.Command.SessionId);
         ConfigOperationResult[] operations = [.. (holds ? transaction.Then : transaction.Else).Select(trial.Do)];
         Require(
             entry.Result.Operations.SequenceEqual(operations),
-            () => $"entry {entry.Index} tells {entry.Result}, its branch found {string.Join(' ', operations.AsEnumerable())}");
+            () => $"entry {entry.Index} reports {entry.Result}, but expected the operation results {string.Join(' ', operations.AsEnumerable())}");
     }
 }

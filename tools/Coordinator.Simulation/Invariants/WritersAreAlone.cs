@@ -5,8 +5,8 @@ using Coordinator.Simulation.Clients;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Who writes is alone among the callers of his own client as well. They share a session, which the log lets enter what it holds; so it is
-/// the library that keeps them apart.
+/// Checks that a writer also excludes the other callers of its own client. Those callers share a session, which the log
+/// allows to reenter its locks, so the library must keep them apart.
 /// </summary>
 internal sealed class WritersAreAlone : Invariant
 {
@@ -19,9 +19,9 @@ internal sealed class WritersAreAlone : Invariant
         Holding? beside = client.Holdings.Where(client.Believes).FirstOrDefault(other => other != holding
             && other is { Unused: null, Request: { Kind: HoldingKind.Lock, IsReentrant: false } }
             && (!other.IsShared || !holding.IsShared) && other.Request.Names.Intersect(holding.Request.Names).Any());
-        Require(beside is null, () => $"client {client.Number} hands out {Describe(holding)} beside {Describe(beside!)}");
+        Require(beside is null, () => $"client {client.Number} hands out {Describe(holding)} while another caller holds {Describe(beside!)}");
     }
 
     private static string Describe(Holding holding) =>
-        $"{string.Join(' ', holding.Request.Names)}{(holding.IsShared ? " to read" : "")} with token {holding.Token}";
+        $"{string.Join(' ', holding.Request.Names)}{(holding.IsShared ? " (shared)" : "")} with token {holding.Token}";
 }

@@ -6,14 +6,17 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A downgrade never makes a lock shared while a handle of that grant reports that it is exclusive (rule 30).</summary>
+/// <summary>
+/// Checks that a downgrade never makes a lock shared while a handle of that grant reports that it is exclusive (rule
+/// 30).
+/// </summary>
 internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> world) : Invariant
 {
     protected override string Name => "writers stay exclusive";
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
-        // Below that level, a downgrade applies to all holds of the session.
+        // Below FeatureLevels.HoldsApart, a downgrade applies to all holds of the session.
         if (entry.Command is not { DowngradeLock.Name: var name } command || ledger.Level < FeatureLevels.HoldsApart)
             return;
         if (ledger.View(HoldingKind.Lock, name).Holders.Find(held => held.SessionId == command.SessionId) is not { IsShared: true } shared)
@@ -22,7 +25,7 @@ internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> wor
         {
             Holding? writer = client.Holdings.Where(client.Believes).FirstOrDefault(holding =>
                 !holding.IsShared && holding.Token == shared.Token && holding.Request.Kind == HoldingKind.Lock && holding.Name == name);
-            Require(writer is null, () => $"entry {entry.Index} makes {shared} shared, and client {client.Number} still has a write lock on it");
+            Require(writer is null, () => $"entry {entry.Index} makes {shared} shared, but client {client.Number} still has a write lock on it");
         }
     }
 }

@@ -1,7 +1,7 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// An operation that may come next, by its place among those of its kind, in order of invocation. Operations with a
-/// known outcome come before those without: an unknown one is used only where the known ones lead nowhere.
+/// An operation that can be linearized next, identified by its index in invocation order among the operations of its
+/// kind. Operations with a known outcome are tried first, and those with an unknown outcome only if that fails.
 /// </summary>
 internal readonly record struct Candidate(bool OutcomeIsUnknown, int Index);

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// What came of a history, key by key, in the order of the keys' first operations. Invariant: linearizable exactly if
-/// every key is; not linearizable as soon as one key is not.
+/// The result of checking a history, per key and ordered by each key's first operation. A history is linearizable if
+/// and only if every key is.
 /// </summary>
 internal sealed record CheckResult(IReadOnlyList<PartitionResult> Partitions)
 {
@@ -13,7 +13,7 @@ internal sealed record CheckResult(IReadOnlyList<PartitionResult> Partitions)
         : Partitions.Any(p => p.Verdict == Verdict.Undecided) ? Verdict.Undecided
         : Verdict.Linearizable;
 
-    /// <summary>The keys that were not shown to be linearizable, the proven failures first.</summary>
+    /// <summary>The keys that were not shown to be linearizable, with proven failures first.</summary>
     public IEnumerable<PartitionResult> Failing => Partitions
         .Where(p => p.Verdict != Verdict.Linearizable).OrderBy(p => p.Verdict == Verdict.Undecided);
 

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// A configuration key as a register. Invariant: each change raises the version by one, from 0 of an absent key, and
-/// the revision by at least one: revisions are the group's, and other keys change too.
+/// Models a configuration key as a register. Each change increases the version by one, starting from 0 for an absent
+/// key. It increases the revision by at least one, because other keys share the group's revision counter.
 /// </summary>
 internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState>
 {
@@ -37,7 +37,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
             case ConfigOutput.NotFound:
                 return state.Value is null;
             case ConfigOutput.Found found:
-                // A read may be the first to tell the revision of a change that nobody heard of.
+                // A read can be the first operation to reveal the revision of a change with an unknown outcome.
                 next = state with { Revision = found.Revision, RevisionIsKnown = true };
                 return state.Value == found.Value && state.Version == found.Version
                     && state.MayHaveRevision(found.Revision);
@@ -77,13 +77,14 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         bool mayEqual = MayEqual(state, expected);
         if (output is ConfigOutput.Differed)
         {
-            // The one condition that can be true in one case and false in another is on a revision not heard of.
+            // Only a condition on an unknown revision can be either true or false.
             return !mayEqual || (expected is ConfigExpectation.RevisionIs && !state.RevisionIsKnown);
         }
-        // Of an unknown outcome only the change matters: one that differed is the same as one that never happened.
+        // For an unknown outcome, only success matters, because a failed condition is equivalent to the operation never
+        // running.
         if (!mayEqual)
             return false;
-        // That it equalled tells the revision, if it was not known: what comes after must be above.
+        // A successful revision comparison reveals the key's revision, and later revisions must be higher.
         ConfigState before = expected is ConfigExpectation.RevisionIs { Revision: > 0 } told
             ? state with { Revision = told.Revision, RevisionIsKnown = true }
             : state;
@@ -105,9 +106,9 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         ConfigState state, ConfigInput.Transact transaction, ConfigOutput? output, out ConfigState next)
     {
         next = state;
-        // Without an answer it would be both: done one way or the other, by a revision that nobody heard.
+        // A revision condition is not supported, because either branch could have run if the revision is unknown.
         if (transaction.Expected is ConfigExpectation.RevisionIs)
-            throw new ArgumentException($"The branch of {transaction} is not told by what was seen.", nameof(transaction));
+            throw new ArgumentException($"The branch of {transaction} cannot be determined from the observed results.", nameof(transaction));
         bool holds = MayEqual(state, transaction.Expected);
         ConfigAction? action = holds ? transaction.Then : transaction.Else;
         if (output is null)
@@ -132,7 +133,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         };
     }
 
-    /// <summary>What the branch's operation would have been answered: that of a repeat is not told again.</summary>
+    /// <summary>Infers the result of a branch's operation, which the response to a retry omits.</summary>
     private static ConfigOutput? ImpliedBy(ConfigState state, ConfigAction? action, long revision) => action switch
     {
         ConfigAction.Put => new ConfigOutput.Stored(state.Version + 1, revision),
@@ -142,7 +143,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
     };
 
     private static ArgumentException NoAnswer(ConfigInput input, ConfigOutput output) =>
-        new($"{output} is no answer to {input}.", nameof(output));
+        new($"{output} is not a valid result for {input}.", nameof(output));
 
     public override Int128? RankOf(ConfigInput input, ConfigOutput? output) => output switch
     {
@@ -150,7 +151,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         ConfigOutput.Stored stored => stored.Revision,
         ConfigOutput.Deleted deleted => deleted.Revision,
         ConfigOutput.Transacted { Told: { } told } => RankOf(input, told),
-        // Of one that changed nothing the revision is the group's, not the key's.
+        // If a transaction changed nothing, its revision is the group's and not the key's.
         ConfigOutput.Transacted transacted when input is ConfigInput.Transact transaction
             && (transacted.IsThen ? transaction.Then : transaction.Else) is ConfigAction.Put => transacted.Revision,
         _ => null,

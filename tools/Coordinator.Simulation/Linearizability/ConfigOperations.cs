@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>What a client asks of a configuration key.</summary>
+/// <summary>A client's operation on a configuration key.</summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "op")]
 [JsonDerivedType(typeof(Get), "get")]
 [JsonDerivedType(typeof(Put), "put")]
@@ -18,17 +18,19 @@ internal abstract record ConfigInput(string Key)
 
     public sealed record Delete(string Key) : ConfigInput(Key);
 
-    /// <summary>A put that happens only if the key is as expected.</summary>
+    /// <summary>A put that is executed only if the key matches the expectation.</summary>
     public sealed record CompareAndSet(string Key, ConfigExpectation Expected, string Value) : ConfigInput(Key);
 
-    /// <summary>A delete that happens only if the key is as expected.</summary>
+    /// <summary>A delete that is executed only if the key matches the expectation.</summary>
     public sealed record CompareAndDelete(string Key, ConfigExpectation Expected) : ConfigInput(Key);
 
-    /// <summary>One of two branches, by what the key is; null: the branch does nothing.</summary>
+    /// <summary>
+    /// A transaction that selects one of two branches by the key's state. A <see langword="null"/> branch does nothing.
+    /// </summary>
     public sealed record Transact(string Key, ConfigExpectation Expected, ConfigAction? Then, ConfigAction? Else) : ConfigInput(Key);
 }
 
-/// <summary>What a branch of a transaction does to its one key.</summary>
+/// <summary>The action that a transaction branch performs on its key.</summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "do")]
 [JsonDerivedType(typeof(Get), "get")]
 [JsonDerivedType(typeof(Put), "put")]
@@ -53,11 +55,11 @@ internal abstract record ConfigExpectation
 
     public sealed record VersionIs(long Version) : ConfigExpectation;
 
-    /// <summary>Of the key's last change.</summary>
+    /// <summary>A condition on the revision of the key's last change.</summary>
     public sealed record RevisionIs(long Revision) : ConfigExpectation;
 }
 
-/// <summary>What the service answered.</summary>
+/// <summary>The service's response to an operation.</summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "outcome")]
 [JsonDerivedType(typeof(Found), "found")]
 [JsonDerivedType(typeof(NotFound), "not-found")]
@@ -67,20 +69,27 @@ internal abstract record ConfigExpectation
 [JsonDerivedType(typeof(Transacted), "transacted")]
 internal abstract record ConfigOutput
 {
-    /// <summary><paramref name="Revision"/>: of the key's last change.</summary>
+    /// <summary>The key exists. <paramref name="Revision"/> is the revision of its last change.</summary>
     public sealed record Found(string Value, long Version, long Revision) : ConfigOutput;
 
     public sealed record NotFound : ConfigOutput;
 
     public sealed record Stored(long Version, long Revision) : ConfigOutput;
 
-    /// <param name="Revision">Null: not told.</param>
+    /// <summary>The key was deleted.</summary>
+    /// <param name="Revision">The revision of the deletion, or <see langword="null"/> if it was not reported.</param>
     public sealed record Deleted(long? Revision) : ConfigOutput;
 
-    /// <summary>A compare-and-set or -delete found the key other than expected, and changed nothing.</summary>
+    /// <summary>A conditional put or delete changed nothing, because the key did not match the expectation.</summary>
     public sealed record Differed : ConfigOutput;
 
-    /// <param name="Revision">The group's, after it: the key's own, if the branch changed the key.</param>
-    /// <param name="Told">By the branch's operation; null: it has none, or this answers a repeat.</param>
+    /// <summary>The result of a transaction.</summary>
+    /// <param name="Revision">
+    /// The group's revision afterward, which is also the key's revision if the branch changed the key.
+    /// </param>
+    /// <param name="Told">
+    /// The result of the branch's operation, or <see langword="null"/> if the branch has none or this is the response
+    /// to a retry.
+    /// </param>
     public sealed record Transacted(bool IsThen, long Revision, ConfigOutput? Told) : ConfigOutput;
 }

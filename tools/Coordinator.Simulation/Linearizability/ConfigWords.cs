@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>Operations on configuration keys in words.</summary>
+/// <summary>Formats operations on configuration keys as text.</summary>
 internal static class ConfigWords
 {
     public static string Of(ConfigInput input, ConfigOutput? output) =>

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// One line of a history. The order of the lines is the order in time; <paramref name="AtUs"/>, in microseconds, is
-/// for the reader. Invariant of a history: an operation is invoked once, and ends at most once, afterwards.
+/// One event of a history. The order of the events defines time, and <paramref name="AtUs"/> is only for display, in
+/// microseconds. An operation is invoked once and then ends at most once.
 /// </summary>
 internal abstract record HistoryEvent<TInput, TOutput>(int Operation, long AtUs)
     where TInput : class
@@ -15,11 +15,11 @@ internal abstract record HistoryEvent<TInput, TOutput>(int Operation, long AtUs)
         : HistoryEvent<TInput, TOutput>(Operation, AtUs);
 
     /// <summary>
-    /// The client stopped waiting: the operation may take effect at any time after its invocation, also after this
-    /// line, or never. An operation without an end means the same.
+    /// The client stopped waiting. The operation can take effect at any time after its invocation, even after this
+    /// event, or never. An operation without an end event has the same meaning.
     /// </summary>
     public sealed record GaveUp(int Operation, long AtUs) : HistoryEvent<TInput, TOutput>(Operation, AtUs);
 
-    /// <summary>The operation certainly had no effect and will have none: the checker leaves it out.</summary>
+    /// <summary>The operation definitely had no effect and never will, so the checker omits it.</summary>
     public sealed record HadNoEffect(int Operation, long AtUs) : HistoryEvent<TInput, TOutput>(Operation, AtUs);
 }

@@ -4,8 +4,8 @@ using System.Text.Json.Serialization;
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// A history as text: a line of JSON that names the model, then one for each event. Invariant: reading gives what was
-/// written; the same history gives the same bytes.
+/// Reads and writes a history as JSON lines. The first line names the model, and each further line is one event. The
+/// format round-trips and is deterministic.
 /// </summary>
 internal static class HistoryFile
 {
@@ -31,16 +31,18 @@ internal static class HistoryFile
     }
 
     /// <summary>Reads a history and checks it.</summary>
-    /// <param name="model">The model that the first line has to name; null: any that is known.</param>
-    /// <exception cref="FormatException">The text is no history; the message names the line.</exception>
+    /// <param name="model">
+    /// The model that the first line must name, or <see langword="null"/> to accept any known model.
+    /// </param>
+    /// <exception cref="FormatException">The text is not a valid history. The message identifies the line.</exception>
     public static CheckResult Check(
         TextReader reader, string? model = null, long stepsMax = LinearizabilityChecker.StepsMaxDefault)
     {
         Header header = Parse<Header>(reader.ReadLine() ?? "", 1);
         if (header.Version != FormatVersion)
-            throw new FormatException($"Line 1: version {header.Version} of the format is not {FormatVersion}.");
+            throw new FormatException($"Line 1: the format version is {header.Version}, but must be {FormatVersion}.");
         if (model is not null && header.History != model)
-            throw new FormatException($"Line 1: the history is of \"{header.History}\", not of \"{model}\".");
+            throw new FormatException($"Line 1: the history uses the model \"{header.History}\", not \"{model}\".");
         ConfigModel config = new();
         LockModel locks = new();
         if (header.History == config.Name)
@@ -48,11 +50,11 @@ internal static class HistoryFile
         if (header.History == locks.Name)
             return LinearizabilityChecker.Check(locks, ReadEvents<LockInput, LockOutput>(reader), stepsMax);
         throw new FormatException(
-            $"Line 1: no model is called \"{header.History}\"; there are {config.Name} and {locks.Name}.");
+            $"Line 1: the model \"{header.History}\" is unknown. The known models are {config.Name} and {locks.Name}.");
     }
 
-    /// <summary>The events after the first line, which names the model.</summary>
-    /// <exception cref="FormatException">A line is no event; the message names it.</exception>
+    /// <summary>Reads the events that follow the header line.</summary>
+    /// <exception cref="FormatException">A line is not a valid event. The message identifies the line.</exception>
     public static IReadOnlyList<HistoryEvent<TInput, TOutput>> Read<TInput, TOutput, TState>(
         TextReader reader, Model<TInput, TOutput, TState> model)
         where TInput : class
@@ -61,7 +63,7 @@ internal static class HistoryFile
         Header header = Parse<Header>(reader.ReadLine() ?? "", 1);
         return header == new Header(model.Name, FormatVersion)
             ? ReadEvents<TInput, TOutput>(reader)
-            : throw new FormatException($"Line 1: {header} is not version {FormatVersion} of {model.Name}.");
+            : throw new FormatException($"Line 1: expected version {FormatVersion} of the model {model.Name}, but found {header}.");
     }
 
     private static List<HistoryEvent<TInput, TOutput>> ReadEvents<TInput, TOutput>(TextReader reader)
@@ -78,7 +80,7 @@ internal static class HistoryFile
     {
         try
         {
-            return JsonSerializer.Deserialize<T>(text, Options) ?? throw new FormatException($"Line {number}: null.");
+            return JsonSerializer.Deserialize<T>(text, Options) ?? throw new FormatException($"Line {number}: the value must not be null.");
         }
         catch (Exception e) when (e is JsonException or NotSupportedException)
         {
@@ -114,8 +116,7 @@ internal static class HistoryFile
             { Client: null, Invoke: null, Return: null, End: Ending.HadNoEffect } =>
                 new HistoryEvent<TInput, TOutput>.HadNoEffect(line.Id, line.AtUs),
             _ => throw new FormatException(
-                $"Line {number}: an event has client and invoke, or return, or end ({Ending.GaveUp}, " +
-                $"{Ending.HadNoEffect}), and nothing else."),
+                $"Line {number}: an event must have exactly one of: client and invoke, return, or end ({Ending.GaveUp} or {Ending.HadNoEffect})."),
         };
 
     private static class Ending

@@ -16,7 +16,7 @@ internal abstract record KeyValueOutput
     public sealed record Done : KeyValueOutput;
 }
 
-/// <summary>Keys with text values, empty at first. Invariant: an append keeps what was there.</summary>
+/// <summary>Models keys with text values that are initially empty and support get, put and append.</summary>
 internal sealed class KeyValueModel : Model<KeyValueInput, KeyValueOutput, string>
 {
     public override string Name => "key-value";
@@ -41,7 +41,7 @@ internal sealed class KeyValueModel : Model<KeyValueInput, KeyValueOutput, strin
                 next = state + append.Value;
                 return true;
             default:
-                throw new ArgumentException($"{output} is no answer to {input}.", nameof(output));
+                throw new ArgumentException($"{output} is not a valid result for {input}.", nameof(output));
         }
     }
 

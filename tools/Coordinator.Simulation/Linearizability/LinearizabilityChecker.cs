@@ -1,20 +1,24 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Says whether a history could have come from one copy of an object that did its operations one at a time, each at
-/// some moment between its invocation and its return (Herlihy and Wing). Each key is checked alone, which is enough:
-/// linearizability is local. Invariant: the same history and budget give the same result, on any machine.
+/// Checks whether a history is linearizable, meaning that each operation can be placed at one instant between its
+/// invocation and its return (Herlihy and Wing).
 /// </summary>
+/// <remarks>
+/// Each key is checked separately, which is sufficient because linearizability is local. The same history and budget
+/// give the same result on any machine.
+/// </remarks>
 internal static class LinearizabilityChecker
 {
     /// <summary>
-    /// Some fifty times what the hardest public history takes, and a few hundred megabytes of memory at most: a step
-    /// remembers one pair of (operations placed, state).
+    /// The default step budget. It is about fifty times what the hardest public history needs, and uses at most a few
+    /// hundred megabytes. Each step stores one pair of linearized operations and state.
     /// </summary>
     public const long StepsMaxDefault = 2_000_000;
 
-    /// <param name="stepsMax">The budget for each key, in calls of the model. Past it the key is undecided.</param>
-    /// <exception cref="FormatException">The events are no history.</exception>
+    /// <summary>Checks a history.</summary>
+    /// <param name="stepsMax">The budget per key, in calls to the model. A key that exceeds it is undecided.</param>
+    /// <exception cref="FormatException">The events do not form a valid history.</exception>
     public static CheckResult Check<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history,
         long stepsMax = StepsMaxDefault)

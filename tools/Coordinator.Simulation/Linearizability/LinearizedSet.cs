@@ -2,11 +2,12 @@ using System.Numerics;
 
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>
-/// Which operations of a partition have been given a place. Invariant: all words of the known part below
-/// <c>firstOpen</c> are full, all from <c>end</c> on are empty, so that a fingerprint holds only what lies between:
-/// as wide as the clients are many, however long the history is.
-/// </summary>
+/// <summary>The set of a partition's operations that have been linearized.</summary>
+/// <remarks>
+/// For operations with known outcomes, all words below <c>firstOpen</c> are full and all words from <c>end</c> on are
+/// empty. A fingerprint stores only the words in between, so its size depends on the number of clients and not on the
+/// history's length.
+/// </remarks>
 internal sealed class LinearizedSet
 {
     private readonly ulong[] known;
@@ -54,8 +55,7 @@ internal sealed class LinearizedSet
     {
         int window = Math.Max(end - firstOpen, 0);
         ulong[] words = new ulong[1 + window + unknown.Length];
-        // The first word keeps apart sets whose windows differ only in where they begin. How wide they are follows
-        // from the array's length.
+        // The first word distinguishes windows that differ only in their start. The array's length implies their width.
         words[0] = (ulong)firstOpen;
         known.AsSpan(firstOpen, window).CopyTo(words.AsSpan(1));
         unknown.CopyTo(words.AsSpan(1 + window));
@@ -64,7 +64,10 @@ internal sealed class LinearizedSet
 
     private static ulong Bit(int index) => 1UL << (index % 64);
 
-    /// <summary>A set's contents as a value, equal exactly if the sets are (of one partition).</summary>
+    /// <summary>
+    /// The contents of a set as a value. Two fingerprints from one partition are equal if and only if their sets are
+    /// equal.
+    /// </summary>
     internal readonly struct Fingerprint(ulong[] words) : IEquatable<Fingerprint>
     {
         private readonly ulong[] words = words;

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// A lock as a fenced mutex. Invariant: granted only while free, never to a session that has ended (rule 17), and each
-/// time with a token higher than all before (rule 18).
+/// Models a lock as a fenced mutex. It is granted only while it is free, never to a session that has ended (rule 17),
+/// and always with a higher token than before (rule 18).
 /// </summary>
 internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
 {
@@ -65,7 +65,7 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
                 return mayHold && held.MayBeHeldWith(told);
             case LockOutput.NotHeld:
                 next = state;
-                // A token that nobody heard of may be another than the one named.
+                // If the actual token is unknown, it can differ from the token in the release.
                 return !mayHold || (release.Token != 0 && !state.TokenIsKnown);
             default:
                 throw NoAnswer(release, output);
@@ -105,15 +105,18 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
 
     private static bool EndSession(LockState state, LockInput.EndSession end, LockOutput? output, out LockState next)
     {
-        // An end that nobody knows of explains something only if it frees the lock.
+        // A session end with an unknown outcome is useful only if it frees the lock.
         next = output is not null || state.IsHeldBy(end.Session) ? state.End(end.Session) : state;
         return output is null or LockOutput.Ended ? true : throw NoAnswer(end, output);
     }
 
     private static ArgumentException NoAnswer(LockInput input, LockOutput output) =>
-        new($"{output} is no answer to {input}.", nameof(output));
+        new($"{output} is not a valid result for {input}.", nameof(output));
 
-    /// <summary>Twice the token, so that a release comes after all else that tells of its grant.</summary>
+    /// <summary>
+    /// Ranks an operation by twice its token, plus one for a release, so that a release follows all other operations on
+    /// its grant.
+    /// </summary>
     public override Int128? RankOf(LockInput input, LockOutput? output) => (input, output) switch
     {
         (_, LockOutput.Granted granted) => 2 * (Int128)granted.Token,

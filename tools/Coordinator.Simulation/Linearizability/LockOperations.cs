@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>What a session, or whoever looks, asks of a lock.</summary>
+/// <summary>An operation of a session or an observer on a lock.</summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "op")]
 [JsonDerivedType(typeof(Acquire), "acquire")]
 [JsonDerivedType(typeof(Release), "release")]
@@ -11,30 +11,37 @@ namespace Coordinator.Simulation.Linearizability;
 [JsonDerivedType(typeof(EndSession), "end-session")]
 internal abstract record LockInput
 {
-    /// <summary>
-    /// Also one that waits. One that ended as Cancelled without a token had no effect; one that nobody heard of again has
-    /// an unknown outcome, and so has the withdrawal that its cancel may have caused: record both.
-    /// </summary>
-    /// <param name="Request">For a withdrawal to name; 0 if none ever will.</param>
+    /// <summary>An acquire, with or without a wait.</summary>
+    /// <remarks>
+    /// An acquire that was canceled without a token had no effect. An acquire without a response has an unknown
+    /// outcome, and so does the withdrawal that its cancellation may have caused. Record both.
+    /// </remarks>
+    /// <param name="Request">The ID by which a withdrawal identifies this acquire, or 0 if none will.</param>
     public sealed record Acquire(string Name, long Session, long Request = 0) : LockInput;
 
-    /// <summary><paramref name="Token"/> 0: whatever the session holds on the name.</summary>
+    /// <summary>
+    /// A release. A <paramref name="Token"/> of 0 releases whatever grant the session has on the name.
+    /// </summary>
     public sealed record Release(string Name, long Session, long Token) : LockInput;
 
-    /// <summary>A cancel that gives back what this very request was granted. All cancels of one are one operation.</summary>
+    /// <summary>
+    /// A cancellation that releases the grant of one specific acquire. All cancellations of that acquire are one
+    /// operation.
+    /// </summary>
     public sealed record Withdraw(string Name, long Session, long Request) : LockInput;
 
     public sealed record Look(string Name) : LockInput;
 
-    /// <summary>
-    /// Ends all that the session holds, for good. Of a session that may expire: an operation with an unknown outcome,
-    /// invoked at the earliest moment at which it may, a TTL after its last answered keep-alive was sent.
-    /// </summary>
-    /// <param name="Name">Its end as this lock sees it; null: as each lock does.</param>
+    /// <summary>Permanently ends all grants of a session.</summary>
+    /// <remarks>
+    /// A possible expiration is recorded with an unknown outcome and is invoked at the earliest possible time, which is
+    /// one TTL after the last acknowledged keep-alive was sent.
+    /// </remarks>
+    /// <param name="Name">The lock that observes the end, or <see langword="null"/> for all locks.</param>
     public sealed record EndSession(long Session, string? Name = null) : LockInput;
 }
 
-/// <summary>What the service answered.</summary>
+/// <summary>The service's response to an operation.</summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "outcome")]
 [JsonDerivedType(typeof(Granted), "granted")]
 [JsonDerivedType(typeof(NotAcquired), "not-acquired")]
@@ -48,16 +55,20 @@ internal abstract record LockOutput
 {
     public sealed record Granted(long Token) : LockOutput;
 
-    /// <summary>A try found the lock taken, or a bounded wait ended while it was.</summary>
+    /// <summary>The lock was held when a try-acquire ran or when a bounded wait ended.</summary>
     public sealed record NotAcquired : LockOutput;
 
-    /// <summary>By this very session. <paramref name="Token"/> 0: not told.</summary>
+    /// <summary>
+    /// The same session already holds the lock. <paramref name="Token"/> is 0 if it was not reported.
+    /// </summary>
     public sealed record AlreadyHeld(long Token = 0) : LockOutput;
 
-    /// <summary><paramref name="Token"/> of what was held; 0: not told.</summary>
+    /// <summary>
+    /// The lock was released. <paramref name="Token"/> is the token of the released grant, or 0 if it was not reported.
+    /// </summary>
     public sealed record Released(long Token = 0) : LockOutput;
 
-    /// <summary>Not by this session, or not with this token.</summary>
+    /// <summary>The session does not hold the lock, or the token does not match.</summary>
     public sealed record NotHeld : LockOutput;
 
     public sealed record Holder(long Session, long Token) : LockOutput;

@@ -1,28 +1,33 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// A lock: who holds it and by which request, the highest token that was granted, and the sessions that have ended.
-/// After a grant that nobody heard of the token is the least that it can be, until an answer tells. Invariants: the
-/// token never falls; no ended session holds.
+/// The state of a lock: its holder and the holder's request, the highest granted token, and the ended sessions.
 /// </summary>
+/// <remarks>
+/// After a grant with an unknown outcome, the token is a lower bound until a response reveals the actual value. The
+/// token never decreases, and an ended session is never the holder.
+/// </remarks>
 internal readonly record struct LockState(long? Holder, long Request, long Token, bool TokenIsKnown, SessionSet Ended)
 {
     public bool IsFree => Holder is null;
 
     public bool IsHeldBy(long session) => Holder == session;
 
-    /// <param name="token">0: any.</param>
+    /// <summary>Returns whether the lock can be held with a token.</summary>
+    /// <param name="token">The token, or 0 for any token.</param>
     public bool MayBeHeldWith(long token) =>
         Holder is not null && (token == 0 || (TokenIsKnown ? token == Token : token >= Token));
 
-    /// <summary>The lock after a grant, whose token is null if nobody heard it.</summary>
+    /// <summary>Returns the state after a grant. The token is <see langword="null"/> if it is unknown.</summary>
     public LockState Grant(long session, long request, long? token) =>
         this with { Holder = session, Request = request, Token = token ?? Token + 1, TokenIsKnown = token is not null };
 
-    /// <param name="token">0: not told.</param>
+    /// <summary>Returns the state after a response revealed the token.</summary>
+    /// <param name="token">The token, or 0 if it was not reported.</param>
     public LockState WithToken(long token) => token == 0 ? this : this with { Token = token, TokenIsKnown = true };
 
-    // Of a free lock only the lower bound counts: all that is equal from here on shall compare as equal.
+    // Only the token's lower bound matters for a free lock, so normalize the state to make equivalent states compare as
+    // equal.
     public LockState Release() => this with { Holder = null, Request = 0, TokenIsKnown = true };
 
     public LockState End(long session) =>

@@ -1,56 +1,62 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// What an object would do if its operations came one at a time. Invariant: <see cref="TryStep"/> depends on its
-/// arguments alone, and states that are equal behave equally.
+/// The sequential specification of an object. <see cref="TryStep"/> must depend only on its arguments, and equal states
+/// must behave identically.
 /// </summary>
-/// <typeparam name="TInput">What was asked. Equal inputs are interchangeable to the object.</typeparam>
-/// <typeparam name="TOutput">What was answered.</typeparam>
-/// <typeparam name="TState">The object's state; compared by value.</typeparam>
+/// <typeparam name="TInput">The type of an operation. Equal inputs are interchangeable.</typeparam>
+/// <typeparam name="TOutput">The type of a result.</typeparam>
+/// <typeparam name="TState">The type of the object's state, which is compared by value.</typeparam>
 internal abstract class Model<TInput, TOutput, TState>
     where TInput : class
     where TOutput : class
 {
-    /// <summary>Names the model in a history file.</summary>
+    /// <summary>The name of the model in a history file.</summary>
     public abstract string Name { get; }
 
     public abstract TState Initial { get; }
 
-    /// <summary>
-    /// The object that the operation touches: each key is checked alone. Null: it touches all of them; then each key
-    /// sees it at a moment of its own, so that atomicity across keys is not checked.
-    /// </summary>
+    /// <summary>Returns the key that an operation affects. Each key is checked separately.</summary>
+    /// <remarks>
+    /// A result of <see langword="null"/> means all keys. Each key then observes the operation at its own time, so
+    /// atomicity across keys is not checked.
+    /// </remarks>
     public abstract string? KeyOf(TInput input);
 
     /// <summary>
-    /// Whether the object in <paramref name="state"/> may answer <paramref name="input"/> with
-    /// <paramref name="output"/>, and what it is afterwards. A null output is an unknown outcome: any answer will do.
+    /// Returns whether the object in <paramref name="state"/> can respond to <paramref name="input"/> with
+    /// <paramref name="output"/>, and provides the next state. A <see langword="null"/> output is an unknown outcome,
+    /// which matches any result.
     /// </summary>
     public abstract bool TryStep(TState state, TInput input, TOutput? output, out TState next);
 
     /// <summary>
-    /// Where the answers themselves tell an order (revisions, tokens): operations with a rank can take effect only with
-    /// none of a lower rank left over. Null: the answer tells none. It makes the search short, and changes no verdict.
+    /// Returns the rank that a result implies, such as its revision or token, or <see langword="null"/> if it implies
+    /// none. A ranked operation can take effect only after all operations of lower rank. Ranks shorten the search and
+    /// never change the verdict.
     /// </summary>
     public virtual Int128? RankOf(TInput input, TOutput? output) => null;
 
-    /// <summary>No operation of a lower rank can follow.</summary>
+    /// <summary>Returns the lowest rank that an operation can have after this state.</summary>
     public virtual Int128 RankOf(TState state) => Int128.MinValue;
 
     /// <summary>
-    /// Whether all that can follow <paramref name="state"/> can follow <paramref name="other"/> too: then there was no need
-    /// for the operations without an answer that led from the one to the other.
+    /// Returns whether everything that can follow <paramref name="state"/> can also follow <paramref name="other"/>. In
+    /// that case, the operations with unknown outcomes that led from <paramref name="other"/> to
+    /// <paramref name="state"/> were unnecessary.
     /// </summary>
     public virtual bool IsAsFree(TState other, TState state) => EqualityComparer<TState>.Default.Equals(other, state);
 
     /// <summary>
-    /// The operations of one key with all that their answers tell of each other written into them: as linearizable as
-    /// before, and easier to order.
+    /// Fills in the outcomes of one key's operations that other results imply. The result is linearizable if and only
+    /// if the input is, but is easier to order.
     /// </summary>
     public virtual IReadOnlyList<Operation<TInput, TOutput>> Resolve(IReadOnlyList<Operation<TInput, TOutput>> operations) =>
         operations;
 
-    /// <summary>The operation in words, without its client and times. A null output is an unknown outcome.</summary>
+    /// <summary>
+    /// Formats an operation without its client and times. A <see langword="null"/> output is an unknown outcome.
+    /// </summary>
     public virtual string Describe(TInput input, TOutput? output) => $"{input} → {output?.ToString() ?? "?"}";
 
     public virtual string DescribeState(TState state) => state?.ToString() ?? "nil";

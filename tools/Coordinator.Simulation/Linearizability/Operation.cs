@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// One operation of a history, put together from its events. Invariant: <see cref="Invocation"/> and
-/// <see cref="Return"/> are positions in the history, Invocation &lt; Return, and an unknown outcome returns never.
+/// One operation of a history, assembled from its events. <see cref="Invocation"/> and <see cref="Return"/> are
+/// positions in the history, with Invocation &lt; Return. An operation with an unknown outcome never returns.
 /// </summary>
 internal sealed record Operation<TInput, TOutput>(
     int Id, int Client, TInput Input, TOutput? Output, int Invocation, int Return, long InvokedUs, long? ReturnedUs)
@@ -14,9 +14,11 @@ internal sealed record Operation<TInput, TOutput>(
     public bool OutcomeIsKnown => Output is not null;
 
     /// <summary>
-    /// The operations of a history, ordered by invocation, without those that certainly had no effect.
+    /// Returns the operations of a history in invocation order, without those that definitely had no effect.
     /// </summary>
-    /// <exception cref="FormatException">The events are no history: ends without invocations, or twice.</exception>
+    /// <exception cref="FormatException">
+    /// An operation is invoked or ended twice, or ends without an invocation.
+    /// </exception>
     public static List<Operation<TInput, TOutput>> FromHistory(IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
     {
         List<Operation<TInput, TOutput>?> operations = [];
@@ -34,7 +36,7 @@ internal sealed record Operation<TInput, TOutput>(
                 continue;
             }
             if (!indexById.TryGetValue(now.Operation, out int index) || !ended.Add(now.Operation))
-                throw new FormatException($"Event {position}: operation {now.Operation} ends, but is not running.");
+                throw new FormatException($"Event {position}: operation {now.Operation} ends but is not running.");
             operations[index] = now switch
             {
                 HistoryEvent<TInput, TOutput>.Returned returned => operations[index]! with

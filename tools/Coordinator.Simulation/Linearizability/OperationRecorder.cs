@@ -1,10 +1,10 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>
-/// Writes down what clients did, from any number of threads. Invariant: an operation's invocation is recorded before
-/// the call that makes it, its end after the answer came, and the order of the events is the order of these calls; so
-/// the history never claims that one operation came before another unless it did.
-/// </summary>
+/// <summary>Records client operations from any number of threads.</summary>
+/// <remarks>
+/// An invocation is recorded before its call, and an end is recorded after its response. The history therefore orders
+/// one operation before another only if that order really held.
+/// </remarks>
 internal sealed class OperationRecorder<TInput, TOutput>(TimeProvider time)
     where TInput : class
     where TOutput : class
@@ -15,7 +15,9 @@ internal sealed class OperationRecorder<TInput, TOutput>(TimeProvider time)
     private readonly HashSet<int> running = [];
     private int operations;
 
-    /// <summary>To be called just before the request is made. The answer names the operation.</summary>
+    /// <summary>
+    /// Records an invocation and returns the operation's ID. Call this immediately before sending the request.
+    /// </summary>
     public int Invoke(int client, TInput input)
     {
         lock (gate)
@@ -27,19 +29,27 @@ internal sealed class OperationRecorder<TInput, TOutput>(TimeProvider time)
         }
     }
 
-    /// <summary>To be called just after the answer came.</summary>
+    /// <summary>Records a result. Call this immediately after receiving the response.</summary>
     public void Return(int operation, TOutput output) =>
         End(operation, now => new HistoryEvent<TInput, TOutput>.Returned(operation, now, output));
 
-    /// <summary>The client waits no longer and doesn't know: a time-out, a lost connection, OutcomeUnknown.</summary>
+    /// <summary>
+    /// Records that the client stopped waiting without knowing the outcome, for example after a timeout, a lost
+    /// connection or an OutcomeUnknown error.
+    /// </summary>
     public void GiveUp(int operation) =>
         End(operation, now => new HistoryEvent<TInput, TOutput>.GaveUp(operation, now));
 
-    /// <summary>The service promised that nothing was done and nothing will be; the history holds it to that.</summary>
+    /// <summary>
+    /// Records that the service guaranteed that the operation had no effect and never will. The check relies on that
+    /// guarantee.
+    /// </summary>
     public void HadNoEffect(int operation) =>
         End(operation, now => new HistoryEvent<TInput, TOutput>.HadNoEffect(operation, now));
 
-    /// <summary>What was recorded so far. Operations still running have an unknown outcome in it.</summary>
+    /// <summary>
+    /// Returns the events recorded so far. Operations that are still running have an unknown outcome.
+    /// </summary>
     public IReadOnlyList<HistoryEvent<TInput, TOutput>> History()
     {
         lock (gate)
@@ -51,11 +61,11 @@ internal sealed class OperationRecorder<TInput, TOutput>(TimeProvider time)
         lock (gate)
         {
             if (!running.Remove(operation))
-                throw new InvalidOperationException($"Operation {operation} has ended already, or never began.");
+                throw new InvalidOperationException($"Operation {operation} has already ended or was never invoked.");
             events.Add(end(NowUs()));
         }
     }
 
-    // Read under the lock, so that times rise with the order of the events.
+    // Called under the lock, so that times increase in event order.
     private long NowUs() => (long)time.GetElapsedTime(start).TotalMicroseconds;
 }

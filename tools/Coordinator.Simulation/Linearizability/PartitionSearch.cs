@@ -1,10 +1,13 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// The search for a legal order of one key's operations: Wing and Gong's, depth first, with Lowe's memory of
-/// (operations placed, state) pairs that were tried. Invariant: <c>placed</c>, <c>timeline</c>, <c>ranks</c> and <c>top</c> always
-/// tell of the same operations. One use each; the result depends on the arguments alone.
+/// Searches for a legal order of one key's operations. It uses Wing and Gong's depth-first search with Lowe's
+/// memoization of the visited pairs of linearized operations and state.
 /// </summary>
+/// <remarks>
+/// <c>placed</c>, <c>timeline</c>, <c>ranks</c> and <c>top</c> always describe the same operations. An instance runs
+/// once, and its result depends only on its arguments.
+/// </remarks>
 internal sealed class PartitionSearch<TInput, TOutput, TState>
     where TInput : class
     where TOutput : class
@@ -45,7 +48,7 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
     public PartitionResult Run(string key)
     {
         Candidate? after = null;
-        // Operations with an unknown outcome that are left over at the end never took effect.
+        // Any remaining operations with an unknown outcome never took effect.
         while (!timeline.IsEmpty)
         {
             switch (PlaceNext(after))
@@ -80,7 +83,7 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
                 continue;
             if (candidate.OutcomeIsUnknown && IsNeedless(state))
                 continue;
-            // Past the rank of an operation that is still to come it has no place any more.
+            // Skip a state that is past the rank of a remaining operation, which could then never be placed.
             if (model.RankOf(state) > ranks.Lowest)
                 continue;
             placed.Add(candidate);
@@ -99,7 +102,10 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
         return Advance.Exhausted;
     }
 
-    /// <summary>What was possible before this and the unknown outcomes just before it is all that is possible now.</summary>
+    /// <summary>
+    /// Returns whether this operation and the unknown-outcome operations directly before it enable nothing that was not
+    /// already possible.
+    /// </summary>
     private bool IsNeedless(TState state)
     {
         for (Placement? at = top; ; at = at.Before)
@@ -124,7 +130,10 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
         return candidate;
     }
 
-    /// <summary>First what has to return next: whatever else comes before it, it has to come before that returns.</summary>
+    /// <summary>
+    /// Returns the next candidate. The operation that must return next is tried first, because it has to be placed
+    /// before time can advance.
+    /// </summary>
     private Candidate? Next(Candidate? after, int urgent)
     {
         if (after is null)
@@ -141,14 +150,15 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
         {
             if (unknown[i].Invocation > known[urgent].Return)
                 break;
-            // Of equal unknown operations the one invoked earlier can stand wherever a later one can.
+            // Among equal operations with unknown outcomes, try only the earliest, which fits wherever a later one
+            // does.
             if (!placed.ContainsUnknown(i) && (twinBefore[i] < 0 || placed.ContainsUnknown(twinBefore[i])))
                 return new Candidate(true, i);
         }
         return null;
     }
 
-    // The history up to the furthest return that was ever in the way is what could be explained.
+    // Tracks the furthest return that the search has reached. The history before it is the longest linearizable prefix.
     private void NoteProgress(int mustReturn)
     {
         if (mustReturn <= furthest)

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// The order that the answers tell, and how far it has been followed. Invariant: <c>next</c> is the first place in the
-/// order of ranks whose operation is not in the set.
+/// Tracks the search's progress through the order that the results' ranks imply. <c>next</c> is always the first
+/// position in rank order whose operation has not been added.
 /// </summary>
 internal sealed class RankOrder
 {
@@ -12,7 +12,10 @@ internal sealed class RankOrder
     private readonly bool[] contains;
     private int next;
 
-    /// <summary><paramref name="ranks"/>: of each operation; null: it has none.</summary>
+    /// <summary>
+    /// Creates the order. <paramref name="ranks"/> contains each operation's rank, or <see langword="null"/> if it has
+    /// none.
+    /// </summary>
     public RankOrder(Int128?[] ranks)
     {
         this.ranks = ranks;
@@ -23,7 +26,7 @@ internal sealed class RankOrder
         contains = new bool[byRank.Length];
     }
 
-    /// <summary>The lowest rank that is left over.</summary>
+    /// <summary>The lowest rank among the remaining operations.</summary>
     public Int128 Lowest => next < byRank.Length ? ranks[byRank[next]]!.Value : Int128.MaxValue;
 
     public bool IsNext(int operation) => ranks[operation] is not { } rank || rank <= Lowest;

@@ -18,7 +18,7 @@ internal abstract record RegisterOutput
     public sealed record Compared(bool Swapped) : RegisterOutput;
 }
 
-/// <summary>One register of whole numbers, empty at first. Invariant: it holds what was written last.</summary>
+/// <summary>Models a single integer register that is initially empty and holds the last written value.</summary>
 internal sealed class RegisterModel : Model<RegisterInput, RegisterOutput, int?>
 {
     public override string Name => "register";
@@ -44,7 +44,7 @@ internal sealed class RegisterModel : Model<RegisterInput, RegisterOutput, int?>
                 next = equal ? cas.Value : state;
                 return output is not RegisterOutput.Compared compared || compared.Swapped == equal;
             default:
-                throw new ArgumentException($"{output} is no answer to {input}.", nameof(output));
+                throw new ArgumentException($"{output} is not a valid result for {input}.", nameof(output));
         }
     }
 

@@ -1,6 +1,6 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>A few sessions, as a value: equal exactly if the same ones are in it. Invariant: ascending, none twice.</summary>
+/// <summary>A small set of sessions with value equality. The IDs are distinct and in ascending order.</summary>
 internal readonly struct SessionSet : IEquatable<SessionSet>
 {
     private readonly long[]? sessions;
@@ -31,6 +31,6 @@ internal readonly struct SessionSet : IEquatable<SessionSet>
 
     public override bool Equals(object? obj) => obj is SessionSet other && Equals(other);
 
-    // Enough to tell apart what a search meets: its states differ in little.
+    // This cheap hash is sufficient, because the states in one search differ very little.
     public override int GetHashCode() => Sessions.IsEmpty ? 0 : HashCode.Combine(Sessions.Length, Sessions[^1]);
 }

@@ -1,17 +1,22 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// The invocations and returns, in order, of the operations with a known outcome that have no place yet: a doubly
-/// linked list in arrays. Operation i's invocation is entry 2i, its return entry 2i + 1. Invariant: lifts are undone
-/// in the reverse order, so that a lifted entry's neighbours are again those that it still remembers.
+/// The ordered invocations and returns of the known-outcome operations that are not yet placed, stored as a doubly
+/// linked list in arrays.
 /// </summary>
+/// <remarks>
+/// Operation i's invocation is entry 2i, and its return is entry 2i + 1. Lifts must be undone in reverse order, so that
+/// a lifted entry's stored neighbors are valid again.
+/// </remarks>
 internal sealed class Timeline
 {
     private readonly int[] next;
     private readonly int[] previous;
     private readonly int head;
 
-    /// <summary><paramref name="spans"/>: each operation's positions, ordered by invocation.</summary>
+    /// <summary>
+    /// Creates the timeline. <paramref name="spans"/> contains each operation's positions, ordered by invocation.
+    /// </summary>
     public Timeline(IReadOnlyList<(int Invocation, int Return)> spans)
     {
         head = 2 * spans.Count;
@@ -33,7 +38,7 @@ internal sealed class Timeline
 
     public bool IsEmpty => next[head] == head;
 
-    /// <summary>The operation that has to come before time can go on: the first to return.</summary>
+    /// <summary>The first operation to return, which must be placed before time can advance.</summary>
     public int FirstToReturn
     {
         get
@@ -46,7 +51,8 @@ internal sealed class Timeline
     }
 
     /// <summary>
-    /// The first operation after <paramref name="operation"/> (-1: of all) that was invoked before any return, or -1.
+    /// Returns the next operation after <paramref name="operation"/> that was invoked before the first return, or -1 if
+    /// there is none. Pass -1 to start at the beginning.
     /// </summary>
     public int NextOpen(int operation)
     {

@@ -1,8 +1,9 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Acquires whose outcome nobody heard, and what looks tell of them. A session that is seen to hold a lock with a token of
-/// which no answer tells got it by one of them: if there is but one, this was its answer.
+/// Infers the outcomes of acquires from later reads. If a session is seen holding a lock with a token that no response
+/// reported, one of its acquires with an unknown outcome was granted. If there is only one such acquire, that token is
+/// its result.
 /// </summary>
 internal static class UnheardAcquires
 {

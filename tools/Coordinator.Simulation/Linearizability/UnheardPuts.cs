@@ -1,10 +1,10 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>
-/// Puts whose outcome nobody heard, and what reads tell of them. A read of a value that was put once only tells version
-/// and revision of that put, and that it had happened by then. A value that no answer and no condition names could be any
-/// other: all such puts are the same.
-/// </summary>
+/// <summary>Infers the outcomes of puts from later reads.</summary>
+/// <remarks>
+/// A read of a value that was put only once reveals that put's version and revision, and that it had happened by then.
+/// Values that no result or condition mentions are interchangeable, so all such puts are treated as equal.
+/// </remarks>
 internal static class UnheardPuts
 {
     public static IReadOnlyList<Operation<ConfigInput, ConfigOutput>> Resolve(

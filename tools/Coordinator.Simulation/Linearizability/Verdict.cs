@@ -1,13 +1,13 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>What is known of a history. Only <see cref="Linearizable"/> is good news.</summary>
+/// <summary>The result of checking a history. Only <see cref="Linearizable"/> counts as success.</summary>
 internal enum Verdict
 {
     Linearizable,
 
-    /// <summary>No order explains what the clients saw.</summary>
+    /// <summary>No order of the operations explains what the clients observed.</summary>
     NotLinearizable,
 
-    /// <summary>The steps ran out first. To a test this is a failure: nothing was shown.</summary>
+    /// <summary>The step budget was exhausted. Tests treat this as a failure, because nothing was proven.</summary>
     Undecided,
 }

@@ -1,13 +1,13 @@
 namespace Coordinator.Simulation.Network;
 
-/// <summary>How the network treats a message.</summary>
+/// <summary>The delays and fault probabilities of the network.</summary>
 internal sealed record NetworkFaults
 {
     public double LossChance { get; init; }
 
     public double DuplicationChance { get; init; }
 
-    /// <summary>Of a message that takes far longer than the others, and so is overtaken by them.</summary>
+    /// <summary>The probability that a message is delayed so long that later messages overtake it.</summary>
     public double StragglerChance { get; init; }
 
     public long StragglerMaxUs { get; init; } = 2_000_000;

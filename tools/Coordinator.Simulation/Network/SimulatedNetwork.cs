@@ -3,8 +3,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Network;
 
 /// <summary>
-/// Carries messages between places, numbered from 0: peers first, then clients. Loses, repeats, delays and so reorders
-/// them; a link may be cut or clogged in one direction. Invariant: it never makes up or changes a message.
+/// Delivers messages between places, which are numbered from 0 with peers before clients. It can lose, duplicate, delay
+/// and reorder messages, and can cut or clog a link in one direction. It never invents or modifies a message.
 /// </summary>
 internal sealed class SimulatedNetwork(int places, EventQueue events, Prng random, Happenings happenings)
 {
@@ -17,7 +17,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
 
     public NetworkFaults Faults { get; set; } = new();
 
-    /// <summary>Nothing arrives that way until then; cuts of one link may overlap.</summary>
+    /// <summary>Drops all messages in one direction for a duration. Cuts of the same link can overlap.</summary>
     public void Cut(int from, int to, long durationUs)
     {
         int link = LinkOf(from, to);
@@ -27,7 +27,10 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     public void Clog(int from, int to, long durationUs) =>
         _cloggedUntilUs[LinkOf(from, to)] = events.NowUs + durationUs;
 
-    /// <summary>Neither can connect to the other, and both know at once. What clients have connected goes on.</summary>
+    /// <summary>
+    /// Makes connection attempts between two places fail immediately in both directions. Existing client connections
+    /// are unaffected.
+    /// </summary>
     public void Refuse(int one, int other, long durationUs) =>
         _refusedUntilUs[LinkOf(one, other)] = _refusedUntilUs[LinkOf(other, one)] = events.NowUs + durationUs;
 
@@ -40,8 +43,11 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         Array.Clear(_cloggedUntilUs);
     }
 
-    /// <summary>False: lost for certain.</summary>
-    /// <param name="mayRepeat">Not on a client's connection: a stream loses its end, but repeats nothing.</param>
+    /// <summary>Sends a message. Returns <see langword="false"/> if the message is known to be lost.</summary>
+    /// <param name="mayRepeat">
+    /// Whether the message can be duplicated. Pass <see langword="false"/> for a client connection, because a stream
+    /// can be cut off but never duplicates data.
+    /// </param>
     public bool Send(int from, int to, Action deliver, bool mayRepeat = true)
     {
         int link = LinkOf(from, to);
@@ -64,17 +70,20 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         return true;
     }
 
-    /// <summary>On a stream: in order, once, or it breaks. Cuts and clogs are those of the link.</summary>
+    /// <summary>
+    /// Sends a message on a stream, where it arrives once and in order unless the stream breaks. The link's cuts and
+    /// clogs apply.
+    /// </summary>
     public void SendInOrder(int from, int to, ref long lastArrivalUs, Action deliver, Action broken)
     {
         int link = LinkOf(from, to);
-        // A stream repeats what is lost: the loss shows as a delay, and now and then as a broken connection.
+        // A stream retransmits lost data, so a loss appears as a delay and occasionally as a broken connection.
         bool isLost = random.Chance(Faults.LossChance);
         long delayUs = random.Between(Faults.DelayMinUs, Faults.DelayMaxUs) + (isLost ? random.Between(20_000, 400_000) : 0);
         if (random.Chance(Faults.StragglerChance))
             delayUs += random.Skewed(0, Faults.StragglerMaxUs);
         bool breaks = isLost && random.Chance(0.2);
-        // The break has its place in the order too: what is sent after it comes too late.
+        // The break is ordered with the data, so anything sent after it is not delivered.
         lastArrivalUs = Math.Max(Math.Max(lastArrivalUs + 1, events.NowUs + delayUs), _cloggedUntilUs[link]);
         events.At(lastArrivalUs, () =>
         {
@@ -102,7 +111,9 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         events.At(arrivalUs, () => Arrive(link, deliver));
     }
 
-    /// <summary>A cut takes what is on its way as well as what is sent into it.</summary>
+    /// <summary>
+    /// Delivers a message unless the link is cut. A cut also drops the messages that were already in flight.
+    /// </summary>
     private void Arrive(int link, Action deliver)
     {
         if (IsCut(link))
@@ -111,7 +122,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
             deliver();
     }
 
-    /// <summary>Nothing passes now, the one way or the other.</summary>
+    /// <summary>Returns whether traffic between two places is currently blocked in either direction.</summary>
     public bool IsBlocked(int one, int other) => IsRefused(one, other) || IsBlocked(LinkOf(one, other)) || IsBlocked(LinkOf(other, one));
 
     private bool IsBlocked(int link) => IsCut(link) || events.NowUs < _cloggedUntilUs[link];

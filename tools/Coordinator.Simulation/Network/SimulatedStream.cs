@@ -3,8 +3,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Network;
 
 /// <summary>
-/// A connection between a client and a silo. Invariant: what arrives arrives once and in order; after the first byte that
-/// is lost nothing more arrives. Either end may learn of that late. A proxy can deliver bytes after the client has closed it.
+/// A connection between a client and a silo. Data arrives once and in order, and nothing arrives after the first lost
+/// byte. Either end can detect the failure late, and a proxy can deliver data after the client has closed the
+/// connection.
 /// </summary>
 internal sealed class SimulatedStream(
     SimulatedNetwork network, EventQueue events, Prng random, int client, int silo, Action clientClosed, Action siloClosed)
@@ -12,7 +13,9 @@ internal sealed class SimulatedStream(
     private long _lastToSiloUs;
     private long _lastToClientUs;
 
-    /// <summary>The frames that a proxy holds back on their way to the silo, or null if it holds none back.</summary>
+    /// <summary>
+    /// The frames to the silo that a proxy is delaying, or <see langword="null"/> if the connection is not delayed.
+    /// </summary>
     private List<Action>? _delayed;
 
     public bool IsBroken { get; private set; }
@@ -25,7 +28,9 @@ internal sealed class SimulatedStream(
             Carry(client, silo, ref _lastToSiloUs, deliver);
     }
 
-    /// <summary>Holds back what the client sends from now on, closes the client's end, and delivers the bytes later.</summary>
+    /// <summary>
+    /// Delays everything that the client sends from now on, closes the client's end, and delivers the data later.
+    /// </summary>
     public void DelayAndClose(long closeAfterUs, long deliverAfterUs)
     {
         if (IsBroken || _delayed is not null)
@@ -41,8 +46,10 @@ internal sealed class SimulatedStream(
 
     public void ToClient(Action deliver) => Carry(silo, client, ref _lastToClientUs, deliver);
 
-    /// <summary>A reset that the other end hears of after a moment; or a silence, where the way there is gone as well, until the
-    /// socket misses the answer to its pings.</summary>
+    /// <summary>
+    /// Breaks the connection. Each end either receives a reset shortly afterward or detects the failure only when its
+    /// pings time out.
+    /// </summary>
     public void Break()
     {
         if (IsBroken)
@@ -53,7 +60,7 @@ internal sealed class SimulatedStream(
             events.After(random.Chance(0.8) ? random.Between(500, 50_000) : random.Between(1_000, 10_000) * 1_000, siloClosed);
     }
 
-    /// <summary>Nobody takes it: the client hears so at once.</summary>
+    /// <summary>Fails the connection attempt, which the client detects immediately.</summary>
     public void Refuse()
     {
         IsBroken = true;

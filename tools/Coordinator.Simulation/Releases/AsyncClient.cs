@@ -11,8 +11,8 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// The client library's machine for a process that awaits its answers. What is not answered throws a <see cref="TimeoutException"/>,
-/// and what is refused a <see cref="CoordinatorException"/>.
+/// An async wrapper around the client library's state machine. A request without a response throws
+/// <see cref="TimeoutException"/>, and a rejected request throws <see cref="CoordinatorException"/>.
 /// </summary>
 internal sealed class AsyncClient
 {
@@ -29,7 +29,7 @@ internal sealed class AsyncClient
         (_world, _number, _random) = (world, number, random);
         Process = new AsyncProcess(world);
         string[] endpoints = [.. Enumerable.Range(1, world.Scenario.PeersMax).Select(id => SiloAddress.Of(new PeerId(id)))];
-        // Those that are there come first.
+        // Keep the existing peers at the front of the list.
         random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
         _machine = new ClientMachine(
             new MachineOptions
@@ -69,7 +69,9 @@ internal sealed class AsyncClient
         return answer.Result.Error == ErrorCode.Ok ? answer.Result : throw Refusal.Of(answer.Result.Error, answer.Message);
     }
 
-    /// <summary>Ends only when the cluster ends the watch, as its history is forgotten.</summary>
+    /// <summary>
+    /// Watches a prefix. The sequence ends only when the cluster ends the watch because its history was compacted.
+    /// </summary>
     public async IAsyncEnumerable<ConfigUpdate> WatchAsync(string prefix, long fromRevision, bool reportsProgress)
     {
         var stream = new ConfigStream(new WatchConfig { Key = prefix, IsPrefix = true, FromRevision = fromRevision }, reportsProgress);
@@ -151,7 +153,9 @@ internal sealed class AsyncClient
             closed: () => Run(() => _machine.Disconnected(link, "reset", Now)));
     }
 
-    /// <summary>What the machine tells one caller, in order: the items of a stream, and a completion.</summary>
+    /// <summary>
+    /// Queues the machine's output for one caller in order. It receives a stream's items and a completion.
+    /// </summary>
     private sealed class Inbox
     {
         private readonly Queue<object> _told = new();

@@ -3,8 +3,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// Runs code that awaits, on the simulation's time and in its one thread. Invariants: what has waited goes on within an event, and nowhere
-/// else; once the process is killed none of it goes on, not even a <c>finally</c>.
+/// Runs async code on the simulation's virtual time and single thread. Continuations run only inside simulation events.
+/// After the process is killed, no continuation runs, not even a <c>finally</c> block.
 /// </summary>
 internal sealed class AsyncProcess(World world) : TimeProvider
 {
@@ -29,7 +29,7 @@ internal sealed class AsyncProcess(World world) : TimeProvider
 
     public void Kill() => IsKilled = true;
 
-    /// <summary>What it throws ends the run.</summary>
+    /// <summary>Starts async work. An exception from it ends the simulation run.</summary>
     public void Start(Func<Task> work) => After(0, () => _ = RunAsync(work));
 
     public Task DelayAsync(long delayUs)
@@ -39,14 +39,17 @@ internal sealed class AsyncProcess(World world) : TimeProvider
         return over.Task;
     }
 
-    /// <summary>The way to complete what somebody awaits.</summary>
+    /// <summary>Schedules an action. Every awaited task must be completed through this method.</summary>
     public void After(long delayUs, Action action) => world.Events.After(delayUs, () =>
     {
         if (!IsKilled)
             RunWithoutContext(action);
     });
 
-    /// <summary>Under a test runner's context or scheduler .NET would hand continuations to other threads.</summary>
+    /// <summary>
+    /// Runs an action without the test runner's synchronization context or scheduler, which would move continuations to
+    /// other threads.
+    /// </summary>
     private static void RunWithoutContext(Action action)
     {
         SynchronizationContext? context = SynchronizationContext.Current;
@@ -74,7 +77,7 @@ internal sealed class AsyncProcess(World world) : TimeProvider
     {
         public bool IsDisposed { get; private set; }
 
-        public bool Change(TimeSpan dueTime, TimeSpan period) => throw new NotSupportedException("This timer fires once, when it was told to.");
+        public bool Change(TimeSpan dueTime, TimeSpan period) => throw new NotSupportedException("This timer fires once and cannot be rescheduled.");
 
         public void Dispose() => IsDisposed = true;
 

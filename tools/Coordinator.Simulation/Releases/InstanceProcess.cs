@@ -6,8 +6,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// An application that follows its settings, from its start to its death. As the configuration provider it has one watch of the settings and one of
-/// the releases, each at its own pace. What it makes of them, <see cref="KnownReleases"/> and <see cref="TakenReleases"/> of the product decide.
+/// An application process that follows its settings. Like the configuration provider, it has independent watches for
+/// settings and for rollouts. The product's <see cref="KnownReleases"/> and <see cref="TakenReleases"/> determine the
+/// effective settings.
 /// </summary>
 internal sealed class InstanceProcess
 {
@@ -34,19 +35,19 @@ internal sealed class InstanceProcess
 
     public IReadOnlyList<string> Labels { get; }
 
-    /// <summary>Its file; null: there is none yet.</summary>
+    /// <summary>The instance's cached settings file, or <see langword="null"/> if there is none yet.</summary>
     public InstanceCopy? Copy { get; set; }
 
-    /// <summary>What the application reads; null: it has not started.</summary>
+    /// <summary>The settings that the application reads, or <see langword="null"/> if it has not started.</summary>
     public IReadOnlyDictionary<string, string>? Settings { get; private set; }
 
-    /// <summary>The ids of the releases that it found it can't run with.</summary>
+    /// <summary>The IDs of the rollouts that the instance has rejected.</summary>
     public HashSet<string> Refused { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>From now on nothing holds up its watches.</summary>
+    /// <summary>Whether the instance now processes its watches without long delays.</summary>
     public bool IsQuick { get; set; }
 
-    /// <summary>That its keys are of.</summary>
+    /// <summary>The revision of the instance's keys.</summary>
     private long Revision { get; set; }
 
     public bool HasChecked(string draft) => _checked.Contains(draft);
@@ -138,15 +139,18 @@ internal sealed class InstanceProcess
     private void Refuse(TakenRelease taken)
     {
         _world.Happenings.Count(Happening.ReleaseRefusedByInstance);
-        _world.Trace.Add($"{Name}: refuses {taken.Live.Id}");
-        taken.Problem = "It can't run with it.";
+        _world.Trace.Add($"{Name}: rejects {taken.Live.Id}");
+        taken.Problem = "The instance cannot run with these settings.";
         Refused.Add(taken.Live.Id);
     }
 
-    /// <summary>The application's handlers and validators take their time, and now and then long.</summary>
+    /// <summary>
+    /// Simulates the time that the application's handlers and validators take, which is occasionally long.
+    /// </summary>
     private Task WorkAsync() => _client.Process.DelayAsync(!IsQuick && _random.Chance(0.2) ? _random.Skewed(1_000, 10_000_000) : 100);
 
-    /// <returns>Null: nobody has answered.</returns>
+    /// <summary>Reads the keys under a prefix.</summary>
+    /// <returns>The snapshot, or <see langword="null"/> if the read failed.</returns>
     private async Task<ConfigSnapshot?> ReadAsync(string prefix, bool isSerializable = false)
     {
         try
@@ -160,7 +164,7 @@ internal sealed class InstanceProcess
         }
     }
 
-    /// <summary>One at a time, as in the provider.</summary>
+    /// <summary>Applies a change and recomputes the settings. Updates are serialized, as in the provider.</summary>
     private async Task RenewAsync(Action change)
     {
         while (_isRenewing)
@@ -212,10 +216,10 @@ internal sealed class InstanceProcess
         }
         Settings = settings;
         Copy = new InstanceCopy(new ConfigSnapshot(Revision, [.. _table.Values]), _known.EntriesAt(Revision));
-        _world.Trace.Add($"{Name}: has at revision {Revision}: {string.Join(' ', settings)}");
+        _world.Trace.Add($"{Name}: settings at revision {Revision}: {string.Join(' ', settings)}");
         _world.Invariants.SettingsTaken(this, Revision);
     }
 }
 
-/// <summary>What an instance keeps for a start without the service.</summary>
+/// <summary>The data that an instance caches so that it can start without the service.</summary>
 internal sealed record InstanceCopy(ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases);

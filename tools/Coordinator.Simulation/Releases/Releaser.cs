@@ -8,8 +8,8 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// Somebody who changes settings: by releases of the product's <see cref="ReleaseFlow"/>, which anybody may publish or drop, and by plain
-/// puts. He dies at any point of it. Invariant: no two values that he makes up are the same.
+/// A client that changes settings through plain puts and through the product's <see cref="ReleaseFlow"/>. Any releaser
+/// can publish or drop any rollout, and a releaser can crash at any point. Every value that it generates is unique.
 /// </summary>
 internal sealed class Releaser(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
@@ -82,10 +82,10 @@ internal sealed class Releaser(World world, int number, NodeClock clock, Prng ra
         string id = NewName();
         string[] keys = [.. ReleaseWorkload.Keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal))];
         random.Shuffle(keys);
-        // Mostly several: one alone is always whole.
+        // Change several keys, because a single-key change is trivially atomic.
         (string Key, string? Value)[] wanted = [.. keys.Take((int)random.Between(2, 3)).Select(key => (key, random.Chance(0.15) ? null : $"{id}:{key}"))];
         world.Invariants.Releases.Intend(new IntendedRelease(id, prefix, first, wanted));
-        world.Trace.Add($"releaser {Number}: releases {id} of {prefix} to {first ?? "all"}: {string.Join(' ', wanted)}");
+        world.Trace.Add($"releaser {Number}: rolls out {id} of {prefix} to {first ?? "all"}: {string.Join(' ', wanted)}");
         StoredChange[] changes = [.. wanted.Select(change => StoredChange.Of(
             change.Key, present.Entries.FirstOrDefault(entry => entry.Key == change.Key), change.Value is null ? null : new StoredValue("text/plain", change.Value)))];
         int ids = 0;

@@ -5,7 +5,10 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Releases;
 
-/// <summary>The place of an application's instance. Its process dies now and then: it is started again with its copy of the settings, or a new instance takes the place.</summary>
+/// <summary>
+/// A slot for one application instance. Its process dies occasionally and is either restarted with its cached settings
+/// or replaced by a new instance.
+/// </summary>
 internal sealed class SettingsInstance(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
     private AsyncClient _client = null!;
@@ -35,7 +38,7 @@ internal sealed class SettingsInstance(World world, int number, NodeClock clock,
 
     public override string Describe() => $"an instance of {Process.Prefix}";
 
-    /// <returns>Null: it has not started.</returns>
+    /// <summary>Returns the instance's report, or <see langword="null"/> if it has not started.</summary>
     public InstanceSummary? Report(string draft) => Process.Settings is null ? null : new InstanceSummary
     {
         Prefix = Process.Prefix,

@@ -6,7 +6,10 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Simulation.Releases;
 
-/// <summary>The simulated cluster as a release needs it. What instances would report to the leader's silo, they are asked directly.</summary>
+/// <summary>
+/// Implements the rollout store on the simulated cluster. Instance reports are read directly from the instances instead
+/// of from the leader's silo.
+/// </summary>
 internal sealed class SimulatedReleaseStore(World world, AsyncClient client) : IReleaseStore
 {
     public string Name => "releaser";

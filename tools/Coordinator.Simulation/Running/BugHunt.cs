@@ -4,7 +4,9 @@ using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>Each planted bug must be noticed, by an invariant that its page names, within a number of seeds.</summary>
+/// <summary>
+/// Verifies that each planted bug is detected, within a number of seeds, by an invariant that its page names.
+/// </summary>
 internal static class BugHunt
 {
     public static int Run(IReadOnlyList<PlantedBug> bugs, long limit, TextWriter output)
@@ -16,17 +18,23 @@ internal static class BugHunt
             missed += seed is null ? 1 : 0;
             output.WriteLine(seed switch
             {
-                null => $"NOT NOTICED: {bug.Name}. In {limit} seeds, and by nothing but: {invariant}",
+                null => $"NOT DETECTED: {bug.Name}. Searched {limit} seeds. Other violated invariants: {invariant}",
                 { } shows when shows == bug.Seed => $"{bug.Name}: {invariant}",
-                _ => $"{bug.Name}: {invariant}, at seed {seed}. Seed {bug.Seed} shows it no longer: put the new one into its page.",
+                _ => $"{bug.Name}: {invariant}, at seed {seed}. Seed {bug.Seed} no longer exposes the bug. Update the seed on its page.",
             });
         }
-        output.WriteLine($"{bugs.Count - missed} of {bugs.Count} planted bugs were noticed");
+        output.WriteLine($"{bugs.Count - missed} of {bugs.Count} planted bugs were detected");
         return missed == 0 ? 0 : 1;
     }
 
-    /// <summary>In the program with the bug. The seed that is known is tried first, then the others of its kind.</summary>
-    /// <returns>The first seed that shows the bug, and the invariant that has noticed; or which ones have, that prove nothing.</returns>
+    /// <summary>
+    /// Searches for a seed that exposes a bug, and must run in the context that contains the bug. It tries the known
+    /// seed first and then the other seeds of the same range.
+    /// </summary>
+    /// <returns>
+    /// The first seed that exposes the bug and the detecting invariant. If there is none, a <see langword="null"/> seed
+    /// and the other invariants that were violated.
+    /// </returns>
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);

@@ -3,7 +3,11 @@ using Coordinator.Simulation.Bugs;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>What the program can be asked for. Exit codes: 0 all well, 1 a violated invariant, 2 not understood; of --check, see <see cref="HistoryCheck"/>.</summary>
+/// <summary>The command-line entry point of the simulator.</summary>
+/// <remarks>
+/// The exit code is 0 on success, 1 if an invariant was violated, and 2 for invalid arguments. For the exit codes of
+/// <c>--check</c>, see <see cref="HistoryCheck"/>.
+/// </remarks>
 internal static class CommandLine
 {
     private const long SeedsPerBugMax = 3_000;
@@ -11,26 +15,26 @@ internal static class CommandLine
 
     private const string Usage =
         """
-        Coordinator.Simulation: whole clusters on virtual time, network and storage.
+        Coordinator.Simulation: simulates entire clusters with virtual time, network and storage.
 
-          --seeds N [--from S]   run the seeds S (default 1) to S + N - 1; stop at the first violated invariant.
-                                 From seed 1000000000 on, settings are released
-          --twice                run each seed twice and compare their traces byte for byte
+          --seeds N [--from S]   Run seeds S (default 1) to S + N - 1, and stop at the first invariant violation.
+                                 Seeds from 1000000000 upward also roll out settings.
+          --twice                Run each seed twice and compare the traces byte for byte.
           --seed S [--trace] [--only NAME]
-                                 run one seed; --trace prints every event; --only plants a bug in it
-            --faults 3,7,9       with these of its faults alone, or none
-            --clients 0,2        with these of its clients alone
-            --until MS           healed at this virtual time, if that is earlier
-            --calm               on a network that only faults disturb
+                                 Run one seed. --trace prints every event, and --only plants the named bug.
+            --faults 3,7,9       Inject only the listed faults. Use "none" to inject no faults.
+            --clients 0,2        Run only the listed clients.
+            --until MS           Heal the cluster at this virtual time, if that is earlier than planned.
+            --calm               Disturb the network only with injected faults.
           --shrink S [--only NAME] [--limit N]
-                                 look for the smallest run in which a failing seed violates the same invariant, in N runs
-                                 at most (default 1000)
+                                 Search for the smallest run in which a failing seed violates the same invariant, using
+                                 at most N runs (default 1000).
           --bugs [--limit N] [--only NAME]
-                                 plant each known bug, or those with NAME in theirs, and search up to N seeds
-                                 (default 3000) for one that shows it; prints a table in Markdown
+                                 Plant each known bug, or each bug whose name contains NAME, and search up to N seeds
+                                 (default 3000) for one that detects it. Print the result for each bug.
           --check FILE [--model NAME]
-                                 check a client history, of the model NAME if that is given: each key's verdict, and what
-                                 can't be explained. Exits with 0 if it is linearizable, 1 if not, 3 if undecided
+                                 Check a client history, which must use model NAME if given. Print each key's verdict and
+                                 any unexplained operations. Exit with 0 if linearizable, 1 if not, and 3 if undecided.
         """;
 
     public static int Run(string[] args, TextWriter output, TextWriter errors)
@@ -45,7 +49,7 @@ internal static class CommandLine
         PlantedBug[] planted = [.. PlantedBugs.All.Where(bug => bug.Name.Contains(asked.Only ?? "", StringComparison.OrdinalIgnoreCase))];
         if (planted.Length == 0)
         {
-            errors.WriteLine($"--only {asked.Only}: no bug that can be planted has this in its name.");
+            errors.WriteLine($"--only {asked.Only}: no planted bug has a name that contains this text.");
             return 2;
         }
         if (asked.Bugs)
@@ -74,7 +78,7 @@ internal static class CommandLine
             string? text = ++i < args.Length ? args[i] : null;
             if (text is null || WithValue(asked, name, text) is not { } next)
             {
-                errors.WriteLine($"{name} {text}: not understood.");
+                errors.WriteLine($"{name} {text}: unknown option or invalid value.");
                 return null;
             }
             asked = next;

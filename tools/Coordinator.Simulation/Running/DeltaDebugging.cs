@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// Zeller and Hildebrandt's ddmin: a part of a failing list that still fails, and from which no single item can be taken
-/// away.
+/// Implements Zeller and Hildebrandt's ddmin algorithm, which finds a subset of a failing list that still fails and
+/// from which no single item can be removed.
 /// </summary>
 internal static class DeltaDebugging
 {

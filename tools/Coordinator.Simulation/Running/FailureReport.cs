@@ -3,7 +3,9 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>Says what a failing run has violated, and how to run it again and make it smaller.</summary>
+/// <summary>
+/// Reports the invariant that a failing run violated, with the commands that replay and shrink the run.
+/// </summary>
 internal static class FailureReport
 {
     private const string Program = "dotnet run -c Release --project tools/Coordinator.Simulation --";

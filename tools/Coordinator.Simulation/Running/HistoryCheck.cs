@@ -2,12 +2,14 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>
-/// Checks a history from a file. Exit codes: 0 linearizable, 1 not linearizable, 2 not understood, 3 undecided.
-/// </summary>
+/// <summary>Checks a client history file for linearizability.</summary>
+/// <remarks>
+/// The exit code is 0 if the history is linearizable, 1 if it is not, 2 if the file cannot be read or parsed, and 3 if
+/// the check is undecided.
+/// </remarks>
 internal static class HistoryCheck
 {
-    /// <param name="model">The model that the file has to name; null: any.</param>
+    /// <param name="model">The model that the file must declare, or <see langword="null"/> to accept any model.</param>
     public static int Run(string path, string? model, TextWriter output, TextWriter errors)
     {
         try

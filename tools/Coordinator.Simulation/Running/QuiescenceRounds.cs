@@ -7,9 +7,12 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// What follows in a cluster that is healed and at rest: it falls asleep, is woken in one of many ways, serves again, and
-/// falls asleep again. Nothing was asked of it while its clients were there to make it rest, so this is a part of its own.
+/// Tests quiescence on a healed, idle cluster. In each round the group quiesces, is woken in one of several ways, and
+/// must serve requests again.
 /// </summary>
+/// <remarks>
+/// This is a separate phase because nothing requires the group to quiesce while the clients are active.
+/// </remarks>
 internal sealed class QuiescenceRounds(World world, Prng random)
 {
     private const int Rounds = 4;
@@ -17,10 +20,12 @@ internal sealed class QuiescenceRounds(World world, Prng random)
     private const long TicksToServe = 600;
     private const long SleepMaxUs = 40_000_000;
 
-    /// <summary>Until a silo has noticed the end of a connection whose client is silent.</summary>
+    /// <summary>The time that a silo needs to detect a closed connection whose client sends nothing.</summary>
     private const long HalfOpenUs = 11_000_000;
 
-    /// <summary>The longest that anything of a round before may still last, whatever a tick is.</summary>
+    /// <summary>
+    /// The maximum time that a fault from an earlier round can still have an effect, regardless of the tick length.
+    /// </summary>
     private const long FeltMaxUs = 10_000_000;
 
     private readonly Prober _prober = new(world, random.Fork());
@@ -29,7 +34,10 @@ internal sealed class QuiescenceRounds(World world, Prng random)
 
     private long ElectionTimeoutUs => world.Scenario.Options.ElectionTimeoutUs;
 
-    /// <summary>A member whose storage is lost answers nothing, and the others wait for it for ever.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the group can quiesce. A member whose storage is lost never responds, so the
+    /// other members wait for it indefinitely.
+    /// </summary>
     private bool MayRest => world.Members().All(peer => !peer.IsLost);
 
     public void Run()
@@ -42,7 +50,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
             if (MayRest)
                 FallAsleep();
             int kind = round == 0 ? 0 : random.Below(7);
-            world.Trace.Add($"resting round {round}: {kind}");
+            world.Trace.Add($"quiescence round {round}: {kind}");
             Play(kind);
         }
     }
@@ -77,20 +85,20 @@ internal sealed class QuiescenceRounds(World world, Prng random)
     {
         Require(
             TicksToRest, () => world.Members().All(peer => peer is { Processes: [{ Machine.IsQuiesced: true }] }),
-            "a group in which nothing happens goes on");
+            "an idle group did not quiesce");
         Events.RunUntil(Events.NowUs + random.Skewed(0, SleepMaxUs));
     }
 
-    /// <summary>Nothing is wrong with anybody: whoever led still does, in the same term.</summary>
+    /// <summary>Wakes a healthy group with a request, and verifies that the term does not change.</summary>
     private void WakeByRequest()
     {
         Term term = world.Leader()?.Newest?.Machine?.Raft.Term ?? Term.Zero;
         Serve();
         if (MayRest && world.Leader()?.Newest?.Machine?.Raft.Term is { } now && now != term)
-            throw new InvariantViolation("waking costs no election", $"the group slept in term {term} and woke up in {now}");
+            throw new InvariantViolation("waking costs no election", $"the group quiesced in term {term} and woke up in term {now}");
     }
 
-    /// <summary>Its silo dies, and does not come back before the others have served.</summary>
+    /// <summary>Crashes the peer's silo and keeps it down until the other peers have served a request.</summary>
     private void HoldDown(SimulatedPeer peer)
     {
         bool othersServe = OthersServe(peer);
@@ -116,14 +124,17 @@ internal sealed class QuiescenceRounds(World world, Prng random)
         {
             Require(
                 TicksToServe, () => world.Leader() is { } now && now.Newest!.Machine!.Raft.Term.Value > term,
-                "a group whose leader was cut off has none");
+                "no new leader was elected after the leader was partitioned");
             Serve();
         }
         world.Network.Mend();
         Serve();
     }
 
-    /// <summary>The seed's bad network, and something that goes down or stands still, at any moment of going to rest.</summary>
+    /// <summary>
+    /// Applies the seed's network faults, plus a crash, pause or partition at a random point while the group is
+    /// quiescing.
+    /// </summary>
     private void Storm()
     {
         world.Network.Faults = world.Scenario.Network with { LossChance = random.Fraction() * 0.2, DuplicationChance = random.Fraction() * 0.2 };
@@ -152,13 +163,13 @@ internal sealed class QuiescenceRounds(World world, Prng random)
         world.Network.Faults = new NetworkFaults();
     }
 
-    /// <summary>A request is served, and what it has made ends when it is due.</summary>
+    /// <summary>Verifies that a request is served and that the session it creates expires when it is due.</summary>
     private void Serve()
     {
         _prober.Ask();
-        Require(TicksToServe, () => _prober.IsServed, "nobody serves a group that has rested");
+        Require(TicksToServe, () => _prober.IsServed, "the group did not serve a request after quiescing");
         Require(
-            TicksToServe, () => world.Leader()?.Newest?.Machine?.State is { SessionCount: 0 }, "a session does not end in a group that would rest");
+            TicksToServe, () => world.Leader()?.Newest?.Machine?.State is { SessionCount: 0 }, "a session did not expire in a group that can quiesce");
     }
 
     private void Require(long ticks, Func<bool> condition, string message)

@@ -5,18 +5,19 @@ using Coordinator.Simulation.Faults;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>
-/// What follows in a cluster that is healed and at rest: hardly anything is written while its leaders change, so log time is
-/// only what they tell each other (rule 10). What nobody renews must end all the same, and nothing too early.
-/// </summary>
+/// <summary>Tests leader changes on a healed, idle cluster.</summary>
+/// <remarks>
+/// Almost nothing is written in these rounds, so log time advances only through the clock readings that the peers
+/// exchange (rule 10). Anything that is not renewed must still expire, and nothing may expire early.
+/// </remarks>
 internal sealed class QuietRounds(World world, Prng random)
 {
     private const int MovesPerTtl = 5;
 
-    /// <summary>By a follower that is to need a snapshot.</summary>
+    /// <summary>The number of entries that a follower misses so that it needs a snapshot.</summary>
     private const int EntriesMissed = 100;
 
-    /// <summary>By a database that goes back in time.</summary>
+    /// <summary>The number of entries that a rolled-back database loses.</summary>
     private const int EntriesForgotten = 10;
 
     private readonly Prober _prober = new(world, random.Fork());
@@ -25,13 +26,13 @@ internal sealed class QuietRounds(World world, Prng random)
 
     private long ElectionTimeoutUs => world.Scenario.Options.ElectionTimeoutUs;
 
-    /// <summary>Long enough that what is lost with each leader shows.</summary>
+    /// <summary>Gets a TTL that is long enough to reveal the log time that is lost with each leader change.</summary>
     private long TtlUs => 20 * ElectionTimeoutUs;
 
     public void Run()
     {
         int kind = random.Below(4);
-        // Without it a crash costs more than an election.
+        // // With fewer than three voters, or with a lost voter, a crash costs more than one election.
         bool isWhole = Voters().Count >= 3 && !Voters().Exists(peer => peer.IsLost);
         world.Trace.Add($"quiet round {kind}");
         if (kind == 0)
@@ -46,17 +47,20 @@ internal sealed class QuietRounds(World world, Prng random)
             GoBackInTime();
     }
 
-    /// <summary>A session that nobody keeps alive, while leadership goes from one to the next, faster than it could end.</summary>
+    /// <summary>
+    /// Abandons a session and verifies that it expires, although leadership changes several times within one TTL.
+    /// </summary>
     private void Abandon(bool crashes)
     {
         Serve(TtlUs);
         long endUs = Events.NowUs + TtlUs;
         while (!Events.RunUntil(Events.NowUs + (TtlUs / MovesPerTtl), IsNothingDue))
         {
-            // What log time may lose with each leader: little if it is asked to go, an election if it dies.
+            // // Allow for the log time that each leader change can lose: a little for a transfer, and an election for
+            // a crash.
             endUs += crashes ? 3 * ElectionTimeoutUs : ElectionTimeoutUs / 10;
             if (Events.NowUs > endUs)
-                throw new InvariantViolation("what is due ends", $"a session of {TtlUs} µs lives on: {SimulationRun.Describe(world)}");
+                throw new InvariantViolation("overdue sessions expire", $"a session with a TTL of {TtlUs} µs did not expire: {SimulationRun.Describe(world)}");
             if (crashes)
                 world.Leader()?.CrashAll();
             else
@@ -65,8 +69,8 @@ internal sealed class QuietRounds(World world, Prng random)
     }
 
     /// <summary>
-    /// One voter is cut off with the last reading of a leader's clock; the others are all restarted, and go on from the last
-    /// stamp in the log. Then that voter leads.
+    /// Partitions one voter that has the latest reading of the leader's clock, and restarts all other members, which
+    /// resume from the last timestamp in the log. The partitioned voter then becomes the leader.
     /// </summary>
     private void MissReading()
     {
@@ -80,21 +84,21 @@ internal sealed class QuietRounds(World world, Prng random)
         _prober.Ask(TtlUs);
         Events.RunUntil(Events.NowUs + (10 * ElectionTimeoutUs), () => _prober.IsServed);
         world.Network.Mend();
-        Await(() => _prober.IsServed, "nobody serves after a restart of most");
-        // It may have yet to hear what it has missed, and then isn't handed anything.
+        Await(() => _prober.IsServed, "no request was served after a majority restarted");
+        // // Retry, because leadership is not transferred to a voter that has not caught up yet.
         for (int tries = 0; world.Leader() != last && tries < 20; tries++)
         {
             HandOverTo(last);
             Events.RunUntil(Events.NowUs + ElectionTimeoutUs, () => world.Leader() == last);
         }
         Serve(TtlUs);
-        Await(IsNothingDue, "a session does not end");
+        Await(IsNothingDue, "a session did not expire");
     }
 
     /// <summary>
-    /// A follower has missed more than the log still holds, and the snapshot that it is sent is lost. Only the leader can know, and
-    /// nothing else happens that would make it try again.
+    /// Makes a follower miss more entries than the log retains, and then drops the snapshot that is sent to it.
     /// </summary>
+    /// <remarks>Only the leader can detect the loss, and no other activity triggers a retry.</remarks>
     private void LoseSnapshot()
     {
         if (world.Leader() is not { } leader || Voters().Find(peer => peer != leader) is not { } last)
@@ -104,12 +108,14 @@ internal sealed class QuietRounds(World world, Prng random)
             Serve(TtlUs);
         world.Network.Mend();
         world.SnapshotSent = (from, to) => world.Network.Cut(from.Owner.Place, to.Place, 100_000);
-        Await(() => HasCaughtUp(last), "a follower whose snapshot was lost is sent no other");
+        Await(() => HasCaughtUp(last), "the leader did not resend a lost snapshot");
         world.SnapshotSent = null;
-        Await(IsNothingDue, "a session does not end");
+        Await(IsNothingDue, "a session did not expire");
     }
 
-    /// <summary>A database is put back to before what the group has done since, which its peer's file, or the others, have seen.</summary>
+    /// <summary>
+    /// Rolls a database back past writes that the peer's durability marker or the other peers have recorded.
+    /// </summary>
     private void GoBackInTime()
     {
         world.Databases.ForEach(database => database.TakeBackup());
@@ -120,9 +126,9 @@ internal sealed class QuietRounds(World world, Prng random)
             return;
         Events.RunUntil(Events.NowUs + random.Below(10 * ElectionTimeoutUs));
         world.Network.Mend();
-        Await(() => world.Peers.TrueForAll(peer => peer is not { IsOld: true, IsFound: false }), "nobody finds a database that went back in time");
+        Await(() => world.Peers.TrueForAll(peer => peer is not { IsOld: true, IsFound: false }), "a rolled-back database was not detected");
         Serve(TtlUs);
-        Await(IsNothingDue, "a session does not end");
+        Await(IsNothingDue, "a session did not expire");
     }
 
     private bool HasCaughtUp(SimulatedPeer follower) =>
@@ -143,10 +149,13 @@ internal sealed class QuietRounds(World world, Prng random)
     private void Serve(long ttlUs)
     {
         _prober.Ask(ttlUs);
-        Await(() => _prober.IsServed, "nobody serves a quiet group");
+        Await(() => _prober.IsServed, "an idle group did not serve a request");
     }
 
-    /// <summary>Says a leader that has applied all that was committed before it.</summary>
+    /// <summary>
+    /// Determines whether no expiration is pending, according to a leader that has applied all entries committed before
+    /// its term.
+    /// </summary>
     private bool IsNothingDue() => world.Peers.Exists(peer => peer.Newest is
     {
         IsLeader: true, Machine: { Raft.CommittedInCurrentTerm: true, State.NextDueUs: long.MaxValue },

@@ -5,24 +5,28 @@ using Coordinator.Simulation.Network;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>
-/// What is left of a seed's run where parts of it are left out. Invariant: what is kept makes the same choices as in the
-/// whole run, as far as it meets the same state.
-/// </summary>
+/// <summary>Selects the parts of a seed's run that are kept when the run is shrunk.</summary>
+/// <remarks>
+/// Invariant: the remaining parts make the same choices as in the full run, as long as they encounter the same state.
+/// </remarks>
 internal sealed record Reduction
 {
     public static readonly Reduction None = new();
 
-    /// <summary>The numbers of the faults that are kept; null: all.</summary>
+    /// <summary>Gets the numbers of the faults to keep, or <see langword="null"/> to keep all faults.</summary>
     public IReadOnlyList<int>? Faults { get; init; }
 
-    /// <summary>The numbers of the clients that are kept; null: all.</summary>
+    /// <summary>Gets the numbers of the clients to keep, or <see langword="null"/> to keep all clients.</summary>
     public IReadOnlyList<int>? Clients { get; init; }
 
-    /// <summary>When the cluster is healed, if that is earlier than the seed says.</summary>
+    /// <summary>
+    /// Gets the virtual time at which the cluster is healed, if that is earlier than the time that the seed selects.
+    /// </summary>
     public long? UntilMs { get; init; }
 
-    /// <summary>Between faults the network loses, repeats and holds up nothing.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the network drops, duplicates and delays no messages between faults.
+    /// </summary>
     public bool IsCalm { get; init; }
 
     public Scenario Of(Scenario scenario) => scenario with
@@ -38,7 +42,7 @@ internal sealed record Reduction
 
     private long UntilUs => (UntilMs * 1_000) ?? long.MaxValue;
 
-    /// <summary>As the command line takes it.</summary>
+    /// <summary>Formats this reduction as command-line arguments.</summary>
     public string ToArguments() => string.Concat(
         Faults is null ? "" : $" --faults {List(Faults)}",
         Clients is null ? "" : $" --clients {List(Clients)}",

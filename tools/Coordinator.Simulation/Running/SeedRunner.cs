@@ -6,10 +6,12 @@ using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>Runs seeds, sums up what happened, and says how to run a failing one again.</summary>
+/// <summary>Runs seeds, summarizes the events that occurred, and prints how to replay a failing seed.</summary>
 internal static class SeedRunner
 {
-    /// <summary>From so many seeds on, a kind of fault or a branch that never happened is a failure of its own.</summary>
+    /// <summary>
+    /// The minimum number of seeds at which a fault kind or branch that never occurred counts as a failure.
+    /// </summary>
     public const long SeedsForAllHappenings = 300;
 
     public static int RunOne(ulong seed, PlantedBug bug, Reduction reduction, bool traces, TextWriter output)
@@ -19,7 +21,7 @@ internal static class SeedRunner
             RunResult result = SimulationRun.Run(seed, bug, traces ? output : null, hashesTrace: true, reduction);
             output.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"seed {seed}: well; {result.Events} events, {result.TraceLines} lines, trace {result.TraceHash:x16}"));
+                $"seed {seed}: passed; {result.Events} events, {result.TraceLines} lines, trace {result.TraceHash:x16}"));
             return 0;
         }
         catch (InvariantViolation violation)
@@ -33,7 +35,7 @@ internal static class SeedRunner
     {
         if (new Shrinker(seed, bug, runsMax).Shrink() is not { } shrunk)
         {
-            output.WriteLine($"seed {seed}: well; there is nothing to shrink");
+            output.WriteLine($"seed {seed}: passed; there is nothing to shrink");
             return 0;
         }
         shrunk.Describe(bug, output);
@@ -64,11 +66,11 @@ internal static class SeedRunner
             }
         }
         PrintTable(total, output);
-        // Not the wall clock: the figure is to be the same on a busy machine.
+        // // Use CPU time instead of wall-clock time, so that the figure is the same on a busy machine.
         double minutes = (Environment.CpuUsage.TotalTime - before).TotalMinutes;
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"{count} seeds well in {minutes:0.0} minutes of one core; {hours:0.0} simulated cluster-hours, {hours / minutes:0.0} a minute; {peerHours:0.0} peer-hours, {peerHours / minutes:0.0} a minute"));
+            $"{count} seeds passed in {minutes:0.0} CPU minutes; {hours:0.0} simulated cluster-hours, {hours / minutes:0.0} per minute; {peerHours:0.0} peer-hours, {peerHours / minutes:0.0} per minute"));
         return AllHappened(count, from >= ReleaseWorkload.FirstSeed, total, output) ? 0 : 1;
     }
 
@@ -77,7 +79,7 @@ internal static class SeedRunner
         RunResult second = SimulationRun.Run(seed, PlantedBug.None, hashesTrace: true);
         if (second.TraceHash == first.TraceHash && second.TraceLines == first.TraceLines)
             return true;
-        output.WriteLine($"seed {seed}: two runs differ in their traces");
+        output.WriteLine($"seed {seed}: two runs produced different traces");
         return false;
     }
 
@@ -87,7 +89,7 @@ internal static class SeedRunner
             return true;
         string[] missing = [.. total.MissingFaults().Select(kind => $"fault {kind}"), .. total.Missing(ofReleases).Select(happening => $"{happening}")];
         foreach (string what in missing)
-            output.WriteLine($"never happened in {count} seeds: {what}");
+            output.WriteLine($"never occurred in {count} seeds: {what}");
         return missing.Length == 0;
     }
 

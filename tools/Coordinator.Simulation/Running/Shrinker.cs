@@ -6,12 +6,13 @@ using Coordinator.Simulation.Faults;
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// Looks for a smaller run of a failing seed: fewer faults, fewer clients, a calm network, less time. Invariant: each smaller
-/// run violates the invariant that the seed's whole run violates.
+/// Searches for a smaller run of a failing seed, with fewer faults, fewer clients, a reliable network or a shorter
+/// duration.
 /// </summary>
+/// <remarks>Invariant: every accepted smaller run violates the same invariant as the seed's full run.</remarks>
 internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
 {
-    /// <summary>Less time than this saved is not worth a run.</summary>
+    /// <summary>The smallest reduction in duration that is worth another run.</summary>
     private const long UntilStepMs = 100;
 
     private Reduction _best = Reduction.None;
@@ -19,7 +20,8 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
 
     public long Runs { get; private set; }
 
-    /// <summary>Null: the seed's run is well, there is nothing to shrink.</summary>
+    /// <summary>Shrinks the seed's run.</summary>
+    /// <returns>The smallest failing run that was found, or <see langword="null"/> if the seed's run passes.</returns>
     public ShrunkRun? Shrink()
     {
         if (Violation(_best) is not { } whole)
@@ -68,7 +70,10 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
         return true;
     }
 
-    /// <summary>What was planned for later did not happen: the run is the same without it.</summary>
+    /// <summary>
+    /// Ends the run at the time of the violation. Faults planned for later never occurred, so removing them does not
+    /// change the run.
+    /// </summary>
     private void TryEndAtViolation(Scenario scenario, IReadOnlyList<PlannedFault> plan)
     {
         long endUs = Math.Min(_violation!.AtUs, scenario.SafetyUs);
@@ -93,7 +98,10 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
 
     private void DropFaults() => DeltaDebugging.Minimize(_best.Faults!, some => Try(_best with { Faults = some }));
 
-    /// <summary>One client at least: without any there is nothing to serve.</summary>
+    /// <summary>
+    /// Removes as many clients as possible. At least one client remains, because otherwise there are no requests to
+    /// serve.
+    /// </summary>
     private void DropClients(Scenario scenario) => DeltaDebugging.Minimize(
         _best.Clients ?? [.. Enumerable.Range(0, scenario.Clients)],
         some => some.Count > 0 && Try(_best with { Clients = some }));

@@ -6,9 +6,9 @@ using Coordinator.Simulation.Faults;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>The smallest run found in which a seed violates the same invariant.</summary>
-/// <param name="Scenario">What the seed has drawn, before anything was left out.</param>
-/// <param name="Plan">All faults of the whole run.</param>
+/// <summary>The smallest run found in which a seed violates the same invariant as in its full run.</summary>
+/// <param name="Scenario">The scenario that the seed generated, before any reduction.</param>
+/// <param name="Plan">All faults of the full run.</param>
 internal sealed record ShrunkRun(
     Scenario Scenario,
     IReadOnlyList<PlannedFault> Plan,
@@ -28,7 +28,7 @@ internal sealed record ShrunkRun(
         output.WriteLine($"seed {Scenario.Seed}: {Whole.Message}");
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"smallest of {Runs} runs: {Faults.Count} of {Plan.Count} faults, {Clients} of {Scenario.Clients} clients, {SafetyUs / 1e6:0.000} of {Scenario.SafetyUs / 1e6:0} s, {(Smallest.IsCalm ? "a calm network" : "the network as drawn")}"));
+            $"smallest of {Runs} runs: {Faults.Count} of {Plan.Count} faults, {Clients} of {Scenario.Clients} clients, {SafetyUs / 1e6:0.000} of {Scenario.SafetyUs / 1e6:0} s, {(Smallest.IsCalm ? "a calm network" : "the original network")}"));
         output.WriteLine($"  {Scenario.Peers} peers, {(Scenario.SharesDatabase ? "one database" : "a database each")}");
         foreach (PlannedFault fault in Faults)
             output.WriteLine($"  {fault}");

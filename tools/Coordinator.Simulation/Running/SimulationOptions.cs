@@ -1,6 +1,6 @@
 namespace Coordinator.Simulation.Running;
 
-/// <summary>What the command line asks for.</summary>
+/// <summary>The parsed command-line options.</summary>
 internal sealed record SimulationOptions
 {
     public long Seeds { get; init; } = 100;
@@ -15,7 +15,7 @@ internal sealed record SimulationOptions
 
     public string? Only { get; init; }
 
-    /// <summary>A file with a client history.</summary>
+    /// <summary>Gets the path of a client history file to check.</summary>
     public string? Check { get; init; }
 
     public string? Model { get; init; }

@@ -6,24 +6,27 @@ using Coordinator.Simulation.Faults;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>
-/// One seed from its first to its last moment: a time of faults, in which only safety counts; then all is healed, and
-/// the cluster must serve again, come to rest, and agree.
-/// </summary>
+/// <summary>Runs one seed from start to finish.</summary>
+/// <remarks>
+/// The run starts with a fault phase, in which only safety is checked. All faults are then healed, and the cluster must
+/// serve requests again, become idle and converge.
+/// </remarks>
 internal static class SimulationRun
 {
-    /// <summary>In ticks of the replicas: what a healed cluster may need at the most until it serves, until all
-    /// are told of what has happened, and until it rests.</summary>
+    /// <summary>
+    /// The maximum number of replica ticks that a healed cluster may take to serve a request. The next two constants
+    /// limit the time to deliver all notifications and to become idle.
+    /// </summary>
     private const long TicksToServe = 600;
     private const long TicksToTell = 600;
     private const long TicksToRest = 4_000;
 
-    /// <exception cref="InvariantViolation">The run shows a bug.</exception>
+    /// <exception cref="InvariantViolation">The run detected a bug.</exception>
     public static RunResult Run(
         ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, Reduction? reduction = null)
     {
         if (!PlantedProgram.Is(bug))
-            throw new ArgumentException($"This program is compiled without \"{bug.Name}\".", nameof(bug));
+            throw new ArgumentException($"This build does not contain the planted bug \"{bug.Name}\".", nameof(bug));
         var events = new EventQueue();
         var trace = new Trace(events, traceOutput, hashesTrace);
         try
@@ -38,11 +41,11 @@ internal static class SimulationRun
         }
         catch (Exception broken)
         {
-            throw new InvariantViolation("nothing breaks", broken.Message, broken) { AtUs = events.NowUs };
+            throw new InvariantViolation("no unhandled exception", broken.Message, broken) { AtUs = events.NowUs };
         }
     }
 
-    /// <summary>What the seed has in store, with nothing left out.</summary>
+    /// <summary>Returns the scenario and faults that the seed generates, without any reduction.</summary>
     public static (Scenario Scenario, IReadOnlyList<PlannedFault> Faults) Plan(ulong seed) => Plan(seed, new Prng(seed));
 
     private static (Scenario Scenario, IReadOnlyList<PlannedFault> Faults) Plan(ulong seed, Prng random)
@@ -65,7 +68,7 @@ internal static class SimulationRun
         }
         catch (Exception) when (bug.IsJudgedByHistoriesAlone)
         {
-            // Whatever broke inside: what clients had seen by then is judged.
+            // // Regardless of the internal failure, check the histories that the clients have observed so far.
             world.Invariants.AtEnd(world);
             throw;
         }
@@ -84,7 +87,7 @@ internal static class SimulationRun
         RequireRest(world);
         if (world.Scenario.Options.QuiesceElections > 0)
         {
-            // A seed means the same choices for as long as its streams keep their names.
+            // // Keep this stream name. A seed produces the same choices only while its streams keep their names.
             new QuiescenceRounds(world, world.Scenario.StreamOf("RestingRounds")).Run();
             RequireRest(world);
         }
@@ -98,7 +101,7 @@ internal static class SimulationRun
         long known = world.Invariants.KnownIndex;
         bool serves = world.Events.RunUntil(
             world.Events.NowUs + (TicksToServe * tickUs), () => world.Invariants.KnownIndex > known);
-        Require(serves, world, $"a healed cluster has answered nothing new within {TicksToServe} ticks");
+        Require(serves, world, $"the healed cluster acknowledged no new write within {TicksToServe} ticks");
         foreach (SimulatedClient client in world.Clients)
             client.Rest();
         world.Events.RunUntil(world.Events.NowUs + LastWordsUs);
@@ -117,16 +120,19 @@ internal static class SimulationRun
     {
         bool rests = world.Events.RunUntil(
             world.Events.NowUs + (TicksToRest * world.Scenario.Options.TickUs) + RestUs, Every(world, 100_000, () => IsAtRest(world)));
-        Require(rests, world, $"a healed cluster has not come to rest within {TicksToRest} ticks");
+        Require(rests, world, $"the healed cluster did not become idle within {TicksToRest} ticks");
     }
 
-    /// <summary>The longest TTL and the longest patience of a client: what they left behind ends by then.</summary>
+    /// <summary>
+    /// The longest TTL plus the longest wait timeout of a client. Everything that the clients leave behind expires
+    /// within this time.
+    /// </summary>
     private const long RestUs = 60_000_000;
 
-    /// <summary>What a client may need, at the most, to notice that its connection is dead and to find one that serves it.</summary>
+    /// <summary>The maximum time that a client needs to detect a dead connection and establish a working one.</summary>
     private const long ReconnectUs = 45_000_000;
 
-    /// <summary>In which what clients did last is done.</summary>
+    /// <summary>The time allowed for the clients' last operations to complete.</summary>
     private const long LastWordsUs = 2_000_000;
 
     private static bool IsAtRest(World world) =>
@@ -139,7 +145,7 @@ internal static class SimulationRun
         && machine.State.AppliedIndex == world.Invariants.Log.LastIndex
         && machine.State.NextDueUs == long.MaxValue;
 
-    /// <summary>Asks only now and then: the answer is dear.</summary>
+    /// <summary>Wraps an expensive condition so that it is evaluated at most once per interval.</summary>
     private static Func<bool> Every(World world, long intervalUs, Func<bool> ask)
     {
         long nextUs = 0;
@@ -167,6 +173,7 @@ internal static class SimulationRun
         ]);
 }
 
-/// <param name="SimulatedUs">Virtual time from the first event to the last.</param>
+/// <summary>The result of a run that passed.</summary>
+/// <param name="SimulatedUs">The virtual time from the first event to the last.</param>
 internal sealed record RunResult(
     Happenings Happenings, long SimulatedUs, int Peers, long Events, ulong TraceHash, long TraceLines);

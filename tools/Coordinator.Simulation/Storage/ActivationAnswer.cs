@@ -2,7 +2,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>What came of an activation or re-activation (rules 2 and 4): a closed set, as the real storage gives it.</summary>
+/// <summary>
+/// The result of an activation or reactivation (rules 2 and 4). The set of cases is closed and matches the real
+/// storage.
+/// </summary>
 internal abstract record ActivationAnswer
 {
     private ActivationAnswer()

@@ -4,8 +4,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Simulation.Storage;
 
 /// <summary>
-/// What the one statement of a write checks against the row that it has locked, and what it does to it (rules 3 and 8):
-/// the same conditions as in the SQL.
+/// Models the conditions that the single write statement checks on its locked row, and the changes that it applies
+/// (rules 3 and 8). The conditions are the same as in the SQL.
 /// </summary>
 internal static class RowFence
 {

@@ -5,12 +5,15 @@ namespace Coordinator.Simulation.Storage;
 
 internal sealed partial class SimulatedDatabase
 {
-    /// <summary>Takes the peer over from whoever has it (rule 2).</summary>
+    /// <summary>Takes over the peer from its current activation, if any (rule 2).</summary>
     public void Activate(PeerKey key, Action<ActivationAnswer> answer) => Send(
         answer, new ActivationAnswer.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
 
-    /// <summary>Takes the peer back after a write that did not commit for certain (rule 4).</summary>
-    /// <param name="mark">This try; <paramref name="earlier"/>: those whose answer never came.</param>
+    /// <summary>Reactivates the peer after a write that is not known to have committed (rule 4).</summary>
+    /// <param name="mark">
+    /// The mark that identifies this attempt. <paramref name="earlier"/> contains the marks of earlier attempts that
+    /// received no response.
+    /// </param>
     public void Reactivate(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
         Action<ActivationAnswer> answer) => Send(
@@ -18,21 +21,23 @@ internal sealed partial class SimulatedDatabase
             reply =>
             {
                 void Execute() => TakeBack(key, epoch, acknowledgedWriteSeq, mark, earlier, reply);
-                // An UPDATE waits only for a row whose last committed version matches.
+                // // An UPDATE waits for the row lock only if the last committed version of the row matches.
                 if (Find(key) is { } row && !(IsMine(row, epoch, earlier) && row.WriteSeq >= acknowledgedWriteSeq))
                     Execute();
                 else
                     WhenUnlocked(key, Execute, reply);
             });
 
-    /// <summary>The row's epoch as last committed (rule 6).</summary>
+    /// <summary>Reads the last committed epoch of the row (rule 6).</summary>
     public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> answer) => Send(
         answer, (false, null), reply => reply((true, Find(key)?.Epoch)),
         Happening.EpochReadFailed);
 
-    /// <summary>Unfenced (rule 8): the peer's row is not even looked at.</summary>
-    /// <param name="chunks">Made when they are written.</param>
-    /// <param name="answer">How many bytes they are; null: they may not have been written.</param>
+    /// <summary>Writes snapshot chunks without fencing (rule 8). The peer's row is not checked.</summary>
+    /// <param name="chunks">The chunks, which are produced lazily as they are written.</param>
+    /// <param name="answer">
+    /// Receives the total size in bytes, or <see langword="null"/> if the chunks might not have been written.
+    /// </param>
     public void WriteChunks(
         PeerKey key, long epoch, long id, IEnumerable<ReadOnlyMemory<byte>> chunks, Action<long?> answer) => Send(
         answer, null,
@@ -45,7 +50,7 @@ internal sealed partial class SimulatedDatabase
         },
         Happening.ChunkWriteFailed);
 
-    /// <summary>Removes what no fenced write can point at any more.</summary>
+    /// <summary>Deletes the chunks that no fenced write can reference anymore.</summary>
     public void DeleteChunksExcept(PeerKey key, SnapshotPointer keep)
     {
         if (!IsUp || Find(key) is not { } row)
@@ -59,7 +64,7 @@ internal sealed partial class SimulatedDatabase
         }
     }
 
-    /// <summary>One request of its own, executed once at most, whose answer may be lost.</summary>
+    /// <summary>Sends a standalone request that executes at most once and whose response can be lost.</summary>
     private void Send<T>(Action<T> answer, T unavailable, Action<Action<T>> execute, Happening lost = Happening.ActivationAnswerLost)
     {
         long generation = _generation;
@@ -89,7 +94,9 @@ internal sealed partial class SimulatedDatabase
         });
     }
 
-    /// <summary>An UPDATE that matches waits for the row's lock, and then checks the newest version again.</summary>
+    /// <summary>
+    /// Models a matching UPDATE, which waits for the row lock and then checks the latest version of the row again.
+    /// </summary>
     private void WhenUnlocked(PeerKey key, Action execute, Action<ActivationAnswer> reply)
     {
         long generation = _generation;
@@ -163,7 +170,9 @@ internal sealed partial class SimulatedDatabase
         });
     }
 
-    /// <summary>Only after the activation has committed, in one consistent read (rule 2).</summary>
+    /// <summary>
+    /// Loads the peer in one consistent read. This happens only after the activation has committed (rule 2).
+    /// </summary>
     private void Load(PeerKey key, long epoch, Action<ActivationAnswer> reply)
     {
         if (Find(key) is not { } row)
@@ -179,7 +188,7 @@ internal sealed partial class SimulatedDatabase
     private LoadedPeer Loaded(SimulatedRow row)
     {
         if (row.IsDamaged)
-            return LoadedPeer.Damaged(row.Key, row.StorageId, "A page can't be read.") with { Moment = Moment };
+            return LoadedPeer.Damaged(row.Key, row.StorageId, "A page cannot be read.") with { Moment = Moment };
         LoadedPeer loaded = row.Load() with { Moment = Moment };
         return Plants.ForgetsVote
             ? loaded with { HardState = loaded.HardState with { Vote = Raft.PeerId.None } }

@@ -39,7 +39,7 @@ internal sealed partial class SimulatedDatabase
             case WriteFate.UnknownLate:
                 happenings.Count(Happening.WriteUnknownLate);
                 Answer(answer, WriteOutcome.Unknown, sentDelay);
-                // In a buffer of the server's, after its client has given up.
+                // // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
             case WriteFate.UnknownExecuted:
@@ -73,7 +73,9 @@ internal sealed partial class SimulatedDatabase
             happenings.Count(Happening.LateWriteFenced);
     }
 
-    /// <summary>The statement begins: it locks the row, or skips it where it is locked, and checks it (rule 3).</summary>
+    /// <summary>
+    /// Starts the write statement, which locks and checks the row, or skips the row if it is already locked (rule 3).
+    /// </summary>
     private void Begin(PeerWrite write, long generation, Action<WriteOutcome> ended)
     {
         if (generation != _generation || !IsUp)
@@ -83,7 +85,7 @@ internal sealed partial class SimulatedDatabase
         }
         if (Find(write.Key) is not { } row)
         {
-            trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} finds no row");
+            trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} found no row");
             ended(WriteOutcome.Missing);
             return;
         }
@@ -91,7 +93,7 @@ internal sealed partial class SimulatedDatabase
         if (row.LockedUntilUs >= events.NowUs && !(Plants.FenceWithoutRowLock && admitted))
         {
             happenings.Count(Happening.WriteBusy);
-            trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} finds its row locked");
+            trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} found its row locked");
             ended(WriteOutcome.Busy);
             return;
         }

@@ -3,11 +3,12 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>
-/// One PostgreSQL as the peers see it. Each operation is sent, executes at one moment (a write holds its row's lock until
-/// it commits), and is answered; each of the three can fail by itself, and a write whose outcome was reported as unknown
-/// may still land. Invariant: what was committed stays, unless the database is restored from a backup or emptied.
-/// </summary>
+/// <summary>Simulates one PostgreSQL database as the peers see it.</summary>
+/// <remarks>
+/// Each operation is sent, executes at a single instant (a write holds its row lock until it commits), and returns a
+/// response. Each of the three steps can fail independently, and a write whose outcome was reported as unknown can
+/// still commit. Invariant: committed data is retained unless the database is restored from a backup or emptied.
+/// </remarks>
 internal sealed partial class SimulatedDatabase(
     string name, EventQueue events, Prng random, Trace trace, Happenings happenings)
 {
@@ -19,7 +20,9 @@ internal sealed partial class SimulatedDatabase(
     private readonly List<(long DelayUs, Action Action)> _held = [];
     private long _stalledUntilUs;
 
-    /// <summary>Ends with each outage: what was on its way then never executes.</summary>
+    /// <summary>
+    /// A counter that is incremented by each outage. Requests that were in flight at that time never execute.
+    /// </summary>
     private long _generation;
 
     public string Name { get; } = name;
@@ -32,16 +35,21 @@ internal sealed partial class SimulatedDatabase(
 
     public StoragePlants Plants { get; init; } = StoragePlants.None;
 
-    /// <summary>Told of each write as it commits, with the row before the write.</summary>
+    /// <summary>
+    /// Gets or sets the callback that is invoked as each write commits. It receives the row as it was before the write.
+    /// </summary>
     public Action<SimulatedRow, PeerWrite>? Landing { get; set; }
 
-    /// <summary>Told of each write of the present activation that is refused for what it holds, with the row.</summary>
+    /// <summary>
+    /// Gets or sets the callback that is invoked when a write of the current activation is rejected because of its
+    /// content. It also receives the row.
+    /// </summary>
     public Action<SimulatedRow, PeerWrite>? Refusing { get; set; }
 
-    /// <summary>Told of each activation as it commits.</summary>
+    /// <summary>Gets or sets the callback that is invoked as each activation commits.</summary>
     public Action<PeerKey, long>? Activating { get; set; }
 
-    /// <summary>Only bootstrap, and the making of a peer that is to join, insert rows (rule 1).</summary>
+    /// <summary>Inserts a peer's row. Only bootstrap and the creation of a joining peer insert rows (rule 1).</summary>
     public void Bootstrap(SimulatedRow row)
     {
         _rows.Add(row.Key.Peer.Value, row);
@@ -49,7 +57,9 @@ internal sealed partial class SimulatedDatabase(
             _bootstrapRows.Add(row.Key.Peer.Value, row.Copy());
     }
 
-    /// <summary>All rows of a peer that has left its group, or by hand.</summary>
+    /// <summary>
+    /// Deletes all rows of a peer, either because it has left its group or to simulate a manual deletion.
+    /// </summary>
     public void Remove(PeerKey key) => _rows.Remove(key.Peer.Value);
 
     public SimulatedRow? Find(PeerKey key) => _rows.GetValueOrDefault(key.Peer.Value);
@@ -66,7 +76,7 @@ internal sealed partial class SimulatedDatabase(
 
     public void ComeUp() => IsUp = true;
 
-    /// <summary>What is sent to it or answered waits until then.</summary>
+    /// <summary>Delays all requests and responses for the specified duration.</summary>
     public void Stall(long durationUs)
     {
         _stalledUntilUs = Math.Max(_stalledUntilUs, events.NowUs + durationUs);
@@ -83,11 +93,17 @@ internal sealed partial class SimulatedDatabase(
 
     public bool HasBackup => _backup is not null;
 
-    /// <summary>As the last backup has it; null: it has no such row.</summary>
+    /// <summary>
+    /// Returns the row from the latest backup, or <see langword="null"/> if the backup does not contain it.
+    /// </summary>
     public SimulatedRow? FindInBackup(PeerKey key) => _backup?.GetValueOrDefault(key.Peer.Value);
 
-    /// <summary>As an operator who restores a backup: connections break, everything since is gone.</summary>
-    /// <param name="newTimeline">False: the files were put back, and the server noticed nothing.</param>
+    /// <summary>
+    /// Simulates an operator restoring the backup. Connections break, and all later changes are lost.
+    /// </summary>
+    /// <param name="newTimeline">
+    /// <see langword="false"/> to simulate restoring the data files without the server starting a new timeline.
+    /// </param>
     public void Restore(bool newTimeline = true)
     {
         _generation++;
@@ -95,7 +111,7 @@ internal sealed partial class SimulatedDatabase(
         Moment = _backupMoment with { Timeline = newTimeline ? Moment.Timeline + 1 : Moment.Timeline };
     }
 
-    /// <summary>A standby that has everything takes over: connections break, nothing is lost.</summary>
+    /// <summary>Simulates a failover to a fully synchronized standby. Connections break, but no data is lost.</summary>
     public void FailOver()
     {
         _generation++;
@@ -110,7 +126,7 @@ internal sealed partial class SimulatedDatabase(
         Replace([]);
     }
 
-    /// <summary>Somebody else locks a peer's row, with psql for instance.</summary>
+    /// <summary>Simulates an external session, such as psql, that locks a peer's row.</summary>
     public void LockRow(PeerKey key, long durationUs)
     {
         if (Find(key) is { } row)

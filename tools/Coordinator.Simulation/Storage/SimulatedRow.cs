@@ -3,19 +3,27 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>What one peer has in a database, with what the database knows of it besides.</summary>
+/// <summary>The stored data of one peer, together with the database's own state for that row.</summary>
 internal sealed class SimulatedRow : MemoryRow
 {
-    /// <summary>The try that took the row last: how a lost answer to one's own try is told from a take-over.</summary>
+    /// <summary>
+    /// Gets or sets the mark of the attempt that last activated the row. It distinguishes a lost response to the peer's
+    /// own attempt from a takeover.
+    /// </summary>
     public long ActivationMark { get; set; }
 
-    /// <summary>A transaction holds the row's lock until then.</summary>
+    /// <summary>Gets or sets the time until which a transaction holds the row lock.</summary>
     public long LockedUntilUs { get; set; }
 
-    /// <summary>A page of it can't be read: writes go on, and whoever loads it finds out.</summary>
+    /// <summary>
+    /// Gets or sets a value indicating whether a page of the data is unreadable. Writes still succeed, and the next
+    /// load detects the damage.
+    /// </summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>The term of a stored entry, or of the snapshot; null: not stored.</summary>
+    /// <summary>
+    /// Returns the term of a stored entry or of the snapshot, or <see langword="null"/> if the index is not stored.
+    /// </summary>
     public Term? TermAt(long index)
     {
         if (Log.Count > 0 && index >= Log[0].Index && index <= Log[^1].Index)

@@ -1,6 +1,8 @@
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>How badly a database behaves now. All zero: as a healthy one.</summary>
+/// <summary>
+/// The current fault probabilities and delays of a database. If all probabilities are zero, the database is healthy.
+/// </summary>
 internal sealed record StorageFaults
 {
     public static readonly StorageFaults None = new();
@@ -9,31 +11,34 @@ internal sealed record StorageFaults
 
     public long SlowMaxUs { get; init; } = 2_000_000;
 
-    /// <summary>Refused by the server: nothing was written, for certain.</summary>
+    /// <summary>Gets the probability that the server rejects a write, in which case nothing was written.</summary>
     public double FailedChance { get; init; }
 
     public double UnknownNotExecutedChance { get; init; }
 
     public double UnknownExecutedChance { get; init; }
 
-    /// <summary>Reported as unknown first, executed afterwards.</summary>
+    /// <summary>Gets the probability that a write is reported as unknown and executes afterward.</summary>
     public double UnknownLateChance { get; init; }
 
     public long LateMinUs { get; init; } = 1;
 
     public long LateMaxUs { get; init; } = 3_000_000;
 
-    /// <summary>How long a write holds its row's lock at the least.</summary>
+    /// <summary>Gets the minimum time that a write holds its row lock.</summary>
     public long CommitMinUs { get; init; } = 100;
 
     public long CommitMaxUs { get; init; } = 600;
 
-    /// <summary>Of a write that replaces a conflicting tail: it ends late, as unknown, and has not been executed.</summary>
+    /// <summary>
+    /// Gets the probability that a write that replaces a conflicting log tail does not execute and is reported as
+    /// unknown after a delay.
+    /// </summary>
     public double TailReplacementLostChance { get; init; }
 
-    /// <summary>Of activations, epoch reads and chunk writes.</summary>
+    /// <summary>Gets the probability that the response to an activation, epoch read or chunk write is lost.</summary>
     public double AnswerLostChance { get; init; }
 
-    /// <summary>Of those whose answer is lost.</summary>
+    /// <summary>Gets the probability that a request whose response is lost was executed.</summary>
     public double LostExecutedChance { get; init; } = 0.5;
 }

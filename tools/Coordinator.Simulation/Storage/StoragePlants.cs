@@ -1,11 +1,12 @@
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>Bugs that can be planted in the storage model, to prove that the invariants notice.</summary>
+/// <summary>The bugs that can be planted in the storage model to prove that the invariants detect them.</summary>
 internal sealed record StoragePlants
 {
     public static readonly StoragePlants None = new();
 
-    /// <param name="name">Of the property.</param>
+    /// <summary>Creates an instance that enables a single bug.</summary>
+    /// <param name="name">The name of the bug's property.</param>
     public static StoragePlants Only(string name)
     {
         var plants = new StoragePlants();
@@ -13,33 +14,50 @@ internal sealed record StoragePlants
         return plants;
     }
 
-    /// <summary>The epoch is checked before the row is locked, by a plain EXISTS (rule 3).</summary>
+    /// <summary>
+    /// Gets a value indicating whether the epoch is checked by a plain EXISTS before the row is locked (rule 3).
+    /// </summary>
     public bool FenceWithoutRowLock { get; init; }
 
-    /// <summary>The fence checks the epoch, but not the number of the write (rule 3).</summary>
+    /// <summary>
+    /// Gets a value indicating whether the fence checks the epoch but not the write sequence number (rule 3).
+    /// </summary>
     public bool FenceWithoutWriteSeq { get; init; }
 
-    /// <summary>UPDATE, INSERT and COMMIT pipelined: the entries land though the update touched no row (rule 3).</summary>
+    /// <summary>
+    /// Gets a value indicating whether entries are inserted even if the update matched no row, as with a pipelined
+    /// UPDATE, INSERT and COMMIT (rule 3).
+    /// </summary>
     public bool InsertsWithoutUpdate { get; init; }
 
-    /// <summary>Re-activation only looks at the row instead of taking it (rule 4).</summary>
+    /// <summary>
+    /// Gets a value indicating whether reactivation only reads the row instead of taking it over (rule 4).
+    /// </summary>
     public bool ReactivationOnlyLooks { get; init; }
 
-    /// <summary>Re-activation doesn't ask whether the database went back in time (rule 4).</summary>
+    /// <summary>
+    /// Gets a value indicating whether reactivation skips the check for a rolled-back database (rule 4).
+    /// </summary>
     public bool ReactivationIgnoresRollback { get; init; }
 
-    /// <summary>Activation inserts a row where there is none (rule 1).</summary>
+    /// <summary>Gets a value indicating whether activation inserts a missing row (rule 1).</summary>
     public bool ActivationInserts { get; init; }
 
-    /// <summary>A restart forgets the vote (Raft §5.2).</summary>
+    /// <summary>Gets a value indicating whether a restart loses the vote (Raft §5.2).</summary>
     public bool ForgetsVote { get; init; }
 
-    /// <summary>A write is acknowledged before it has committed (rule 5).</summary>
+    /// <summary>Gets a value indicating whether a write is acknowledged before it commits (rule 5).</summary>
     public bool AcknowledgesEarly { get; init; }
 
-    /// <summary>A write of unknown outcome is reported as committed (rule 7: a cancelled wait answers success).</summary>
+    /// <summary>
+    /// Gets a value indicating whether a write with an unknown outcome is reported as committed (rule 7: a canceled
+    /// wait reports success).
+    /// </summary>
     public bool UnknownIsCommitted { get; init; }
 
-    /// <summary>A conflicting tail stays where new entries don't cover it (rule 8).</summary>
+    /// <summary>
+    /// Gets a value indicating whether the part of a conflicting log tail that new entries do not overwrite is retained
+    /// (rule 8).
+    /// </summary>
     public bool KeepsConflictingTail { get; init; }
 }

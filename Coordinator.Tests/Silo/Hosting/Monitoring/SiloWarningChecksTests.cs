@@ -35,11 +35,11 @@ public sealed class SiloWarningChecksTests : IDisposable
     [InlineData(4, 1_000, true)]
     [InlineData(3, 20, false)]
     [InlineData(1, 20, true)]
-    public void A_disk_is_nearly_full_below_five_gibibytes_or_a_tenth_of_a_small_one(long freeGibibytes, long sizeGibibytes, bool isFull) =>
+    public void A_disk_is_nearly_full_below_5_GiB_or_a_tenth_of_a_small_disk(long freeGibibytes, long sizeGibibytes, bool isFull) =>
         Assert.Equal(isFull, new DiskSpace(freeGibibytes << 30, sizeGibibytes << 30).IsNearlyFull);
 
     [Fact]
-    public void The_disk_of_any_folder_can_be_looked_at()
+    public void Disk_space_can_be_queried_for_any_existing_folder()
     {
         var disk = DiskSpace.Of(_folder);
         Assert.InRange(disk.FreeBytes, 1, disk.SizeBytes);
@@ -47,7 +47,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_share_that_answers_nothing_holds_up_neither_the_other_checks_nor_a_stop()
+    public async Task An_unresponsive_network_share_blocks_neither_the_other_checks_nor_shutdown()
     {
         using ManualResetEventSlim back = new();
         Disks disks = new(folder =>
@@ -69,7 +69,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_certificate_that_ends_while_the_silo_runs_is_warned_of_each_day_until_it_is_renewed()
+    public async Task An_expiring_certificate_causes_a_daily_warning_until_it_is_renewed()
     {
         await CertificatesCommand.RunAsync(_folder, [], TextWriter.Null);
         string file = Path.Combine(_folder, CertificatesCommand.Silo);
@@ -90,7 +90,8 @@ public sealed class SiloWarningChecksTests : IDisposable
         monitor.Check();
         Assert.Equal(2, _events[CertificateEnds]);
 
-        // Renewed, and read without anybody connecting: for this clock it is as old as the other one.
+        // The changed file is reloaded without any client connecting. It has the same expiration date, so the warning
+        // is logged again.
         File.AppendAllText(file, "\n");
         _time.Pass(TimeSpan.FromSeconds(2));
         monitor.Check();
@@ -99,7 +100,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_certificate_that_begins_later_than_now_is_warned_of()
+    public async Task A_certificate_that_is_not_yet_valid_causes_a_warning()
     {
         await CertificatesCommand.RunAsync(_folder, [], TextWriter.Null);
         CertificateOptions options = new(Path.Combine(_folder, CertificatesCommand.Silo), null, null);
@@ -111,7 +112,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_certificate_that_the_silo_makes_itself_is_renewed_while_it_runs()
+    public async Task A_generated_certificate_is_renewed_while_the_silo_runs()
     {
         await CertificatesCommand.RunAsync(_folder, ["silo1.example", "10.1.2.3"], TextWriter.Null);
         string file = Path.Combine(_folder, CertificatesCommand.Silo);
@@ -125,7 +126,7 @@ public sealed class SiloWarningChecksTests : IDisposable
         monitor.Check();
         Assert.Equal(first, File.ReadAllText(file));
 
-        // One that fails is tried again the next day.
+        // A failed renewal is retried the next day.
         _time.Pass(TimeSpan.FromDays(300));
         string key = Path.Combine(_folder, CertificatesCommand.AuthorityKey);
         File.Move(key, key + ".away");
@@ -149,7 +150,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     [InlineData(true, false, true)]
     [InlineData(true, true, false)]
     [InlineData(false, false, false)]
-    public async Task A_cluster_that_everybody_who_is_let_in_may_administer_is_warned_of_until_a_policy_is_enabled(
+    public async Task A_warning_is_shown_while_every_authenticated_caller_can_administer_the_cluster(
         bool requiresAuthentication, bool operatorsAdminister, bool isWarned)
     {
         await using StateGateway group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
@@ -170,7 +171,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_that_lacks_the_key_of_another_ones_secrets_is_warned_of()
+    public async Task A_warning_is_shown_when_the_silo_lacks_the_secret_key_of_another_silo()
     {
         await using StateGateway group = new() { SecretKeys = () => [new SiloSecretKey("other", 7)] };
         using EventLog log = new(_events);
@@ -181,19 +182,19 @@ public sealed class SiloWarningChecksTests : IDisposable
         Assert.Equal("SecretKeyMissing", Assert.Single(warnings.All).Code);
         Assert.Equal(1, _events[SecretKeyMissing]);
 
-        // The next key is known before it is used.
+        // The next key is configured before it is used.
         await using SiloWarningChecks knowing = new([], null, warnings, log, _time) { SecretKeys = [6, 7], Host = new HostOf(group) };
         knowing.Check();
         Assert.Empty(warnings.All);
     }
 
     [Fact]
-    public async Task A_restored_cluster_that_grants_nothing_yet_is_warned_of_as_soon_as_the_silo_serves()
+    public async Task A_warning_about_held_back_grants_after_a_restore_is_shown_as_soon_as_the_silo_serves()
     {
         HttpMemoryGateway group = new() { HeldBackUntil = DateTimeOffset.UtcNow.AddDays(1) };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
-        // Its end waits for the check that it may still be making.
+        // Disposing the monitor waits for any check in progress.
         await using (SiloWarningChecks monitor = new([], null, warnings, log, _time))
         {
             monitor.Start();
@@ -214,7 +215,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task Deadlocks_and_very_long_waits_are_warned_of_until_they_end_and_told_to_the_other_silos()
+    public async Task Deadlocks_and_long_waits_cause_warnings_that_are_shared_with_other_silos_until_they_end()
     {
         LongWaits? waits = null;
         await using StateGateway group = new() { LongWaits = () => waits };

@@ -17,7 +17,7 @@ public sealed class ClusterOptionsReaderTests
     ];
 
     [Fact]
-    public void A_silo_listens_for_the_others_where_they_call_it()
+    public void A_silo_listens_on_its_link_address_by_default()
     {
         ClusterOptions cluster = Read(Good).Cluster!;
         Assert.Equal("coordinator", cluster.Name);
@@ -34,7 +34,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void A_name_that_others_know_keeps_its_letters_and_what_looks_like_none_is_told()
+    public void Shared_names_are_kept_verbatim_and_invisible_characters_are_reported()
     {
         CoordinatorOptions options = Read([.. Good, ("Cluster:Name", "production\r"), ("Cluster:SiloId", "b\r")]);
         Assert.Equal(("production\r", "b"), (options.Cluster!.Name, options.Cluster.SiloId));
@@ -43,7 +43,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void Behind_a_name_it_is_told_where_to_listen()
+    public void LinkListen_sets_the_listen_address_when_the_link_uses_a_host_name()
     {
         ClusterOptions cluster = Read(
             [.. Good, ("Cluster:Silos:1:Link", "ws://b.example:7500"), ("Cluster:LinkListen", "ws://127.0.0.2:7500")]).Cluster!;
@@ -51,7 +51,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void The_secret_may_stand_in_a_file_with_a_line_end()
+    public void The_secret_can_be_read_from_a_file_with_a_trailing_newline()
     {
         string file = Path.GetTempFileName();
         try
@@ -67,7 +67,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void Another_secret_is_accepted_for_the_time_of_a_change()
+    public void A_second_secret_is_accepted_during_rotation()
     {
         CoordinatorOptions options = Read([.. Good, ("Cluster:AcceptedSecret", "the former or the next one")]);
         Assert.Equal("the former or the next one", Encoding.UTF8.GetString(options.Cluster!.AcceptedSecret.Text.Span));
@@ -96,7 +96,7 @@ public sealed class ClusterOptionsReaderTests
     [InlineData("Cluster:LinkListen", "ws://*:7500", "AllowInsecure")]
     [InlineData("Cluster:Nme", "x", "Coordinator:Cluster:Nme is not an option")]
     [InlineData("Cluster:Silos:0:Name", "x", "Coordinator:Cluster:Silos:0:Name is not an option")]
-    public void What_is_wrong_is_said(string name, string value, string expected)
+    public void An_invalid_cluster_option_is_reported(string name, string value, string expected)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read([.. Good, (name, value)]));
         Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
@@ -105,7 +105,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void A_file_that_the_command_line_names_counts_over_the_programs_own_and_under_its_other_words()
+    public void A_config_file_overrides_appsettings_and_is_overridden_by_command_line_arguments()
     {
         string file = Path.GetTempFileName();
         try
@@ -123,7 +123,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void A_file_that_is_not_there_is_named()
+    public void A_missing_config_file_is_named_in_the_error()
     {
         StartupException refusal = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config=/nowhere/silo.json"]));
         Assert.Contains("/nowhere/silo.json", refusal.Message, StringComparison.Ordinal);
@@ -132,7 +132,7 @@ public sealed class ClusterOptionsReaderTests
     [Theory]
     [InlineData("latin1", false)]
     [InlineData("utf-16", true)]
-    public void A_file_whose_text_would_be_misread_is_refused(string encoding, bool isRead)
+    public void A_config_file_whose_encoding_would_be_misread_is_rejected(string encoding, bool isRead)
     {
         string file = Path.GetTempFileName();
         try
@@ -150,7 +150,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void A_comment_in_an_old_code_page_stops_no_silo()
+    public void A_comment_in_a_legacy_code_page_does_not_prevent_startup()
     {
         string file = Path.GetTempFileName();
         try
@@ -171,7 +171,7 @@ public sealed class ClusterOptionsReaderTests
         ($"Cluster:Silos:{index}:Url", $"http://127.0.0.1:{7400 + index}"),
     ];
 
-    /// <summary>The last of two values of one name counts.</summary>
+    /// <summary>Reads the options. If a setting occurs more than once, the last value is used.</summary>
     private static CoordinatorOptions Read((string Name, string Value)[] settings) => OptionsReader.Read(
         new ConfigurationBuilder()
             .AddInMemoryCollection(settings.GroupBy(setting => setting.Name)

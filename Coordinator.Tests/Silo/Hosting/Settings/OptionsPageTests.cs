@@ -4,17 +4,20 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Each option of a silo is in a table: on docs/options.md, or on the page that it leads to.</summary>
+/// <summary>
+/// Tests that every silo option is listed in a table in docs/options.md or in a page that it links to.
+/// </summary>
 public sealed partial class OptionsPageTests
 {
     private static readonly string[] Pages = ["options", "orleans", "cluster", "encryption", "access", "backup"];
 
     [Fact]
-    public void Each_option_is_in_a_table()
+    public void Every_option_is_listed_in_a_table()
     {
         HashSet<string> listed = [.. Pages.SelectMany(page => Row().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, $"docs/{page}.md"))))
             .SelectMany(row => Name().Matches(row.Value)).Select(name => name.Groups[1].Value.Replace(":NAME", "", StringComparison.Ordinal))];
-        // Orleans' have a page that says once what stands before them; of lists the first item is asked for.
+        // The Orleans page lists its options without their common prefix. List options are read by item index, which is
+        // removed here.
         string[] missing = [.. OptionsReader.Names().Select(name => Item().Replace(name, ""))
             .Where(name => !listed.Contains(name) && !listed.Contains(name.Replace("Orleans:", "", StringComparison.Ordinal)))];
         Assert.Empty(missing);

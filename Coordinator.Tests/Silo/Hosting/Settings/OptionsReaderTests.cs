@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Silo;
 public sealed class OptionsReaderTests
 {
     [Fact]
-    public void Without_any_setting_the_defaults_hold()
+    public void The_defaults_apply_without_any_settings()
     {
         CoordinatorOptions options = Read();
         Assert.Equal(new IPEndPoint(IPAddress.Loopback, 7400), options.Listen);
@@ -20,7 +20,7 @@ public sealed class OptionsReaderTests
     }
 
     [Fact]
-    public void The_appsettings_json_that_is_shipped_says_what_the_defaults_are()
+    public void The_shipped_appsettings_json_matches_the_defaults()
     {
         IConfiguration shipped = new ConfigurationBuilder()
             .AddJsonFile(Path.Combine(EndToEnd.SiloProcess.ProgramFolder, "appsettings.json"))
@@ -61,7 +61,7 @@ public sealed class OptionsReaderTests
     [InlineData("ElectionTimeout", "NaNs", "from 100ms to 1m")]
     [InlineData("HeartbeatInterval", "400ms", "at least three times")]
     [InlineData("Listen", "http://*:7400", "AllowInsecure")]
-    public void A_bad_value_is_named_with_its_option_and_what_is_allowed(string name, string value, string allowed)
+    public void The_error_for_an_invalid_value_names_the_option_and_the_allowed_values(string name, string value, string allowed)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read((name, value)));
         Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
@@ -73,7 +73,7 @@ public sealed class OptionsReaderTests
     [InlineData("Lisen")]
     [InlineData("Postgres:Bin")]
     [InlineData("Listen:Port")]
-    public void An_unknown_key_is_refused_and_the_known_ones_are_listed(string key)
+    public void An_unknown_key_is_rejected_and_the_known_keys_are_listed(string key)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read((key, "x")));
         Assert.Contains($"Coordinator:{key} is not an option", refusal.Message, StringComparison.Ordinal);
@@ -83,11 +83,11 @@ public sealed class OptionsReaderTests
     [Theory]
     [InlineData("ConnectionString")]
     [InlineData("ConnectionStrings:Coordinator")]
-    public void A_connection_string_in_the_section_is_told_its_place(string key) => Assert.Contains(
+    public void A_misplaced_connection_string_is_reported_with_the_correct_location(string key) => Assert.Contains(
         "is ConnectionStrings:Coordinator, beside this section", Assert.Throws<StartupException>(() => Read((key, "x"))).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void The_number_of_groups_is_said_where_they_are_restored_too()
+    public void The_group_count_also_applies_to_a_restore()
     {
         CoordinatorOptions options = Read(("Groups", "2"), ("Restore:File", "x"));
         Assert.Equal((2, Path.GetFullPath("x")), (options.Groups, options.Restore?.File));
@@ -95,14 +95,14 @@ public sealed class OptionsReaderTests
     }
 
     [Fact]
-    public void All_problems_are_told_at_once()
+    public void All_problems_are_reported_together()
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read(("Peers", "x"), ("AllowInsecure", "x"), ("X", "x")));
         Assert.Equal(3, refusal.Message.Split('\n').Length);
     }
 
     [Fact]
-    public void Backups_need_a_folder_and_have_their_defaults()
+    public void Backup_options_require_a_folder_and_have_defaults()
     {
         Assert.Null(Read().Backup);
         Assert.Equal(
@@ -114,17 +114,17 @@ public sealed class OptionsReaderTests
     }
 
     [Fact]
-    public void A_list_is_an_array_or_a_text_with_commas()
+    public void A_list_can_be_an_array_or_a_comma_separated_string()
     {
         Assert.Equal(["a", "b:1"], Read(("AllowedHosts", "a, b:1")).AllowedHosts);
         Assert.Equal(["a", "b:1"], Read(("AllowedHosts:0", "a"), ("AllowedHosts:1", "b:1")).AllowedHosts);
     }
 
     [Fact]
-    public void A_day_may_be_written_as_24_hours() => Assert.Equal(TimeSpan.FromDays(1), Read(("Backup:Folder", "kept"), ("Backup:Every", "24:00:00")).Backup!.Every);
+    public void A_day_can_be_written_as_24_hours() => Assert.Equal(TimeSpan.FromDays(1), Read(("Backup:Folder", "kept"), ("Backup:Every", "24:00:00")).Backup!.Every);
 
     [Fact]
-    public void A_malformed_connection_string_is_refused_without_repeating_it()
+    public void A_malformed_connection_string_is_rejected_without_being_echoed()
     {
         IConfiguration configuration = new ConfigurationBuilder()
             .AddInMemoryCollection([new("ConnectionStrings:Coordinator", "Host=x;Pasword=secret")])

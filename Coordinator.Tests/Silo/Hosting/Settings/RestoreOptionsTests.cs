@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Silo;
 public sealed class RestoreOptionsTests
 {
     [Fact]
-    public void A_restore_is_read_from_the_command_line()
+    public void Restore_options_are_read_from_the_command_line()
     {
         RestoreOptions restore = Read("--restore", "a.snapshot", "--floor", "7", "--hold-back", "30s").Restore!;
         Assert.Equal(new RestoreOptions(Path.GetFullPath("a.snapshot"), 7, TimeSpan.FromSeconds(30)), restore);
@@ -24,7 +24,7 @@ public sealed class RestoreOptionsTests
     [InlineData("--restore", "--hold-back", "30s")]
     [InlineData("--restore", "--floor", "7")]
     [InlineData("given twice", "--restore", "a", "--restore=b")]
-    public void What_cannot_be_done_is_refused_by_name(string named, params string[] args)
+    public void Invalid_restore_options_are_rejected_by_name(string named, params string[] args)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read(args));
         Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);

@@ -4,7 +4,9 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Values as people type them, and as files from Windows and shells leave them.</summary>
+/// <summary>
+/// Tests option values with common typing variations and with artifacts from Windows files and shells.
+/// </summary>
 public sealed class TypedValuesTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordinator-").FullName;
@@ -20,7 +22,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("$HOME/data", "{1}/data")]
     [InlineData("~", "{1}")]
     [InlineData("{0}/~data", "{0}/~data")]
-    public void A_folder_is_the_one_that_is_meant(string typed, string meant)
+    public void A_folder_path_is_trimmed_unquoted_and_expanded(string typed, string meant)
     {
         string home = Environment.GetFolderPath(Environment.SpecialFolder.UserProfile);
         Assert.Equal(Fill(meant), Read(("DataFolder", Fill(typed))).DataFolder);
@@ -30,7 +32,7 @@ public sealed class TypedValuesTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_that_was_made_by_the_letter_is_opened_and_named()
+    public void An_existing_folder_with_the_untrimmed_name_is_used_and_reported()
     {
         string made = Path.Combine(_folder, "data\r");
         Assert.Empty(Read(("DataFolder", made)).Notes);
@@ -47,7 +49,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("ElectionTimeout", "\"2s\"")]
     [InlineData("Listen", "http://127.0.0.1:7400\r")]
     [InlineData("Orleans:Zone", "east\r")]
-    public void What_is_around_a_value_is_no_part_of_it(string name, string value) =>
+    public void Whitespace_and_quotes_around_a_value_are_removed(string name, string value) =>
         Assert.DoesNotContain('\r', Read((name, value)).ToString());
 
     [Theory]
@@ -57,7 +59,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("fatal", "Critical")]
     [InlineData("off", "None")]
     [InlineData("debug", "Debug")]
-    public void A_level_has_its_usual_names(string typed, string level)
+    public void Common_log_level_aliases_are_accepted(string typed, string level)
     {
         foreach (string key in new[] { "Logging:LogLevel:Default", "Logging:LogLevel", "Logging:Console:LogLevel:Default" })
         {
@@ -67,7 +69,7 @@ public sealed class TypedValuesTests : IDisposable
     }
 
     [Fact]
-    public void A_level_that_is_none_is_refused_with_those_there_are()
+    public void An_unknown_log_level_is_rejected_and_the_valid_levels_are_listed()
     {
         StartupException refusal = Assert.Throws<StartupException>(
             () => OptionsReader.Read(Configuration(("Logging:LogLevel:Microsoft", "loud"))));
@@ -78,7 +80,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("{\n  \"Coordinator\": {\n    \"Groups\": 16,,\n  }\n}", "line 3, character 18: ")]
     [InlineData("{ \"Coordinator\": { \"Groups\": 1, \"groups\": 2 } }", "Coordinator:groups")]
     [InlineData("[]", "")]
-    public void A_file_that_is_no_JSON_is_named_with_the_place(string text, string place)
+    public void Invalid_JSON_is_reported_with_the_file_name_and_position(string text, string place)
     {
         string file = Path.Combine(_folder, "silo.json");
         File.WriteAllText(file, text);
@@ -99,7 +101,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("AllowedOrigins", "https://console.example/", "https://console.example")]
     [InlineData("AllowedOrigins", "HTTPS://Console.example:443;http://a:3000", "https://console.example", "http://a:3000")]
     [InlineData("AllowedOrigins", "*", "*")]
-    public void Who_may_call_is_written_as_requests_have_it(string name, string value, params string[] read)
+    public void Allowed_hosts_and_origins_are_normalized_to_the_form_used_in_requests(string name, string value, params string[] read)
     {
         CoordinatorOptions options = Read((name, value));
         Assert.Equal(read, name == "AllowedHosts" ? options.AllowedHosts : options.AllowedOrigins);
@@ -114,7 +116,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("AllowedOrigins", "console.example")]
     [InlineData("AllowedOrigins", "https://console.example/app")]
     [InlineData("AllowedOrigins", "https://*.example")]
-    public void Who_can_never_call_is_told_with_the_cause(string name, string value) => Assert.StartsWith(
+    public void An_allowed_host_or_origin_that_can_never_match_is_reported_with_the_reason(string name, string value) => Assert.StartsWith(
         $"Coordinator:{name} has \"{value}\", which no request matches", Assert.Single(Read((name, value)).Unused), StringComparison.Ordinal);
 
     private static IConfigurationRoot Configuration(params (string Name, string Value)[] settings) => new ConfigurationBuilder()

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Configuration.EnvironmentVariables;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Files that mean something to this program where it does not look, and some that mean nothing to it: in Misplaced, each with
-/// the finding in its first line.
+/// Tests the detection of misplaced settings, using the files in the <c>Misplaced</c> folder. The first line of each
+/// file contains the expected finding. Some files contain only unrelated settings.
 /// </summary>
 public sealed class UnusedSettingsTests : IDisposable
 {
@@ -24,7 +24,7 @@ public sealed class UnusedSettingsTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Files))]
-    public void What_is_set_where_nobody_reads_it_is_named_with_what_is_meant(string file)
+    public void A_misplaced_setting_is_reported_with_the_intended_name(string file)
     {
         string[] lines = File.ReadAllLines(Path.Combine(Folder, file));
         string expected = lines[0].TrimStart('/', '#', ' ');
@@ -39,7 +39,7 @@ public sealed class UnusedSettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task No_cluster_is_founded_without_them_and_one_that_is_there_goes_on()
+    public async Task Unused_settings_prevent_bootstrap_but_not_the_start_of_an_existing_cluster()
     {
         CoordinatorOptions options = OptionsReader.Read(FromEnvironment([$"Coordinator__DataFolder={_folder}", "COORDINATOR_GROUPS=16"]));
         StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => FoundingCheck.CheckAsync(options));

@@ -2,13 +2,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// Which rights each command, query and watch needs. Invariant: whoever lacks one is told the same, whether what was asked for
-/// exists or not. What is new is refused until a line here says what it needs.
-/// </summary>
+/// <summary>Defines the permissions that each command, query and watch requires.</summary>
+/// <remarks>
+/// A caller without permission gets the same error whether or not the resource exists. A new operation is denied until
+/// it is listed here.
+/// </remarks>
 internal static class AccessChecks
 {
-    /// <summary>Whose session it is, is asked for where the session is found.</summary>
+    /// <summary>
+    /// Checks the permissions for a command. Session ownership is checked separately, when the session is looked up.
+    /// </summary>
     public static ErrorCode Check(AccessControl access, Command command)
     {
         if (command.Identity is { Operator: true } || IsOfTheGroup(command.OperationCase))
@@ -30,7 +33,7 @@ internal static class AccessChecks
         if (!access.IsEnabled)
             return ErrorCode.Ok;
         Principal who = access.PrincipalOf(query.Identity);
-        // To others a session is as if it were not there.
+        // To callers that are not allowed to see a session, it appears not to exist.
         if (query.GetSession is { } session)
             return MaySee(state, who, query.Identity, session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound;
         if (query.GetWait is { } wait)
@@ -66,7 +69,10 @@ internal static class AccessChecks
         state.Access.AllowsEverywhere(who, Permission.Observe)
         || (state.Sessions.Find(sessionId) is { } session && state.Access.IsOwn(session.Owner, identity));
 
-    /// <summary>Proposed by a leader for its group, or by a silo whose operator was asked for his right before.</summary>
+    /// <summary>
+    /// Returns whether an operation is internal. A leader proposes it for its group, or a silo does after it has
+    /// checked the operator's permission.
+    /// </summary>
     private static bool IsOfTheGroup(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime or Command.OperationOneofCase.CheckState
         or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.ChangePeers;
@@ -119,7 +125,7 @@ internal static class AccessChecks
         MayHold(access, who, acquire.Kind, acquire.Name)
         && (acquire.Also.Count == 0 || acquire.Also.All(also => MayHold(access, who, also.Kind, also.Name)));
 
-    // A compare tells what it compares with.
+    // A comparison reveals information about its key, so it requires read permission.
     private static bool MayExecute(AccessControl access, Principal who, Transaction transaction) =>
         transaction.Compares.All(compare => MayRead(access, who, compare.Key))
         && transaction.Then.Concat(transaction.Else).All(operation => operation.OperationCase switch
@@ -153,7 +159,7 @@ internal static class AccessChecks
             Permission.None => true,
             _ => access.Allows(who, query.CheckAccess.Permission, query.CheckAccess.Kind, query.CheckAccess.Prefix),
         },
-        // FindAccessToken is for silos alone.
+        // Only silos are allowed to use FindAccessToken.
         _ => false,
     };
 

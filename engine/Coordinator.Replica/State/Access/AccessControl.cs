@@ -2,34 +2,42 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// The group's access policy, and what it lets whom do. Invariant: the answer depends on the policy and on who asks alone,
-/// never on a clock, a token or a key, so that all replicas give the same one (rule 28).
-/// </summary>
+/// <summary>Holds the group's access policy and evaluates permissions.</summary>
+/// <remarks>
+/// A decision depends only on the policy and the caller's identity, never on a clock, token or key, so all replicas
+/// decide alike (rule 28).
+/// </remarks>
 /// <param name="operatorsAdminister">See <see cref="StateSettings.OperatorsAdminister"/>.</param>
-/// <param name="featureLevel">The group's, at this place in the log; null: the highest that is known.</param>
+/// <param name="featureLevel">
+/// Returns the group's feature level at the current log position. If it is <see langword="null"/>, the highest known
+/// level is used.
+/// </param>
 internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>? featureLevel = null)
 {
     private const int PrincipalsMax = 10_000;
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
 
-    // Only ever asked for one at hand, never walked.
+    // Used only for lookups and never enumerated, so its order cannot affect the state.
     private readonly Dictionary<string, Principal> _principals = new(StringComparer.Ordinal);
 
-    // Of each name the one that asked last: it has the same groups nearly always, and is found without making a key.
+    // The most recent principal for each name. Its groups are nearly always the same, so this avoids building a lookup
+    // key.
     private readonly Dictionary<string, Principal> _latest = new(StringComparer.Ordinal);
 
-    /// <summary>Replaced as a whole, never changed.</summary>
+    /// <summary>The current policy. It is replaced as a whole and never modified.</summary>
     public AccessPolicy Policy { get; private set; } = new();
 
     public bool IsEnabled => Policy.Enabled;
 
-    /// <summary>Of <see cref="Policy"/>.</summary>
+    /// <summary>The lookup index of <see cref="Policy"/>.</summary>
     public PolicyIndex Index { get; private set; } = new(new AccessPolicy());
 
     public void Replace(AccessPolicy policy) => (Policy, Index) = (policy, new PolicyIndex(policy));
 
-    /// <param name="identity">Null: an earlier program, which asks nobody.</param>
+    /// <summary>Returns the principal for an identity.</summary>
+    /// <param name="identity">
+    /// The identity, or <see langword="null"/> for a request from an earlier version without authentication.
+    /// </param>
     public Principal PrincipalOf(Identity? identity) =>
         identity is null ? PrincipalOf("", [], isOperator: false) : PrincipalOf(identity.Name, identity.Groups, identity.Operator);
 
@@ -42,11 +50,11 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
 
     private Principal Find(string name, IReadOnlyList<string> groups, bool isOperator)
     {
-        // Names have no control characters, so no two principals have one key.
+        // Names contain no control characters, so the key is unique for each principal.
         string key = groups.Count == 0 && !isOperator ? name : $"{(isOperator ? "\n" : "")}{name}\n{string.Join('\n', groups)}";
         if (_principals.TryGetValue(key, out Principal? known))
             return known;
-        // Whoever owns something keeps his own instance; this only saves making it again.
+        // This is only a cache. Sessions and leases keep their own references to their principals.
         if (_principals.Count >= PrincipalsMax)
         {
             _principals.Clear();
@@ -57,12 +65,15 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
         return principal;
     }
 
-    /// <summary>Whether all names that begin so are granted; a whole name is a prefix of itself.</summary>
+    /// <summary>
+    /// Returns whether a permission is granted for all names with a prefix. A complete name can be passed as the
+    /// prefix.
+    /// </summary>
     public bool Allows(Principal who, Permission permission, AccessKind kind, string prefix)
     {
         if (!IsEnabled || who.IsOperator)
             return true;
-        // Whoever may write settings may release them.
+        // Permission to write settings includes permission to roll them out.
         if (kind == AccessKind.Config && (featureLevel?.Invoke() ?? FeatureLevels.Known) >= FeatureLevels.Releases)
             prefix = ReleaseNames.SettingsOf(prefix);
         foreach (AccessGrant grant in who.GrantsOf(Index))
@@ -76,28 +87,32 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     public bool Allows(Principal who, Permission permission, HoldingKind kind, string prefix) =>
         Allows(who, permission, KindOf(kind), prefix);
 
-    /// <summary>Whether it is granted for any name at all.</summary>
+    /// <summary>Returns whether a permission is granted for at least one name.</summary>
     public bool AllowsSomewhere(Principal who, Permission permission) =>
         !IsEnabled || who.IsOperator || who.GrantsOf(Index).Exists(grant => Has(grant, permission));
 
-    /// <summary>Whether somebody may administer, with a policy or without.</summary>
+    /// <summary>Returns whether an identity can administer the cluster, with or without an enabled policy.</summary>
     public bool MayAdminister(Identity? who) => IsEnabled
         ? AllowsSomewhere(PrincipalOf(who), Permission.Administer)
         : !operatorsAdminister || who is not { Admitted: true };
 
-    /// <summary>Whether it is granted by its own name, for all names of all kinds; by one grant or by several.</summary>
+    /// <summary>Returns whether one or more grants explicitly list a permission for all names of all kinds.</summary>
     public bool AllowsEverywhere(Principal who, Permission permission) => !IsEnabled || who.IsOperator
         || Array.TrueForAll(Kinds, kind => who.GrantsOf(Index).Exists(grant => grant.Permissions.Contains(permission)
             && grant.Prefix.Length == 0 && (grant.Kinds.Count == 0 || grant.Kinds.Contains(kind))));
 
     /// <summary>
-    /// The client asks for all but plain reads in a session. Strangers have one only to hold something, or to write: those who may
-    /// only look could otherwise take all the sessions that there can be.
+    /// Returns whether a principal can create a session, which the client needs for everything except plain reads. An
+    /// anonymous caller needs hold or write permission, because anonymous readers could otherwise exhaust the session
+    /// limit.
     /// </summary>
     public bool MayHaveSession(Principal who) => !IsEnabled || who.IsOperator || (who.Name.Length > 0 && who.GrantsOf(Index).Count > 0)
         || AllowsSomewhere(who, Permission.Hold) || AllowsSomewhere(who, Permission.Write);
 
-    /// <summary>An operator's is no one's who is only called so.</summary>
+    /// <summary>
+    /// Returns whether an identity can act as the owner of a session or lease. Having the operator's name does not give
+    /// access to the operator's sessions.
+    /// </summary>
     public bool IsOwn(Principal owner, Identity? who) =>
         !IsEnabled || who is { Operator: true } || (who is not null && who.Name == owner.Name && !owner.IsOperator);
 

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Answers queries about rights, tokens and the audit log; whether one may ask was looked at before.</summary>
+/// <summary>
+/// Serves queries about permissions, access tokens and the audit log. The caller's permission has already been checked.
+/// </summary>
 internal static class AccessQueries
 {
     public static ErrorCode Answer(CoordinationState state, Query query, long nowUs, QueryAnswer answer)

@@ -3,25 +3,29 @@ using Google.Protobuf;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Of the token itself only its hash is kept: whoever reads the log or a snapshot cannot use it.</summary>
+/// <summary>
+/// A stored access token. Only the token's hash is stored, so reading the log or a snapshot does not reveal a usable
+/// token.
+/// </summary>
 internal sealed record AccessToken(
     long Id, ByteString Hash, string Identity, IReadOnlyList<string> Groups, long CreatedUnixMs, long ExpiresUnixMs, string CreatedBy,
     string Note);
 
-/// <summary>
-/// The tokens by which silos recognise callers. Invariants: no two have one hash; ids are the indexes of the entries that made
-/// them. When one expires is for the silo to say that is shown it: here no clock is asked.
-/// </summary>
+/// <summary>The access tokens by which silos authenticate callers.</summary>
+/// <remarks>
+/// Hashes are unique, and a token's ID is the index of the entry that created it. This table reads no clock. The silo
+/// that receives a token decides whether it has expired.
+/// </remarks>
 internal sealed class AccessTokenTable
 {
     public const int TokensMax = 10_000;
 
-    /// <summary>So long after its end a token is not forgotten.</summary>
+    /// <summary>How long a token is retained after it has expired.</summary>
     private const long KeptAfterEndMs = 30L * 24 * 3600 * 1000;
 
     private readonly SortedBlocks<long, AccessToken, Int64Order> _byId = new();
 
-    // Only ever asked for a hash at hand, never walked.
+    // Used only for lookups and never enumerated, so its order cannot affect the state.
     private readonly Dictionary<ByteString, AccessToken> _byHash = [];
 
     public SortedBlocks<long, AccessToken, Int64Order> ById => _byId;
@@ -30,13 +34,13 @@ internal sealed class AccessTokenTable
 
     public OperationResult Create(CreateAccessToken create, string createdBy, in ApplyContext context)
     {
-        // A repeat: the silo has not heard of the first time.
+        // This is a retry by a silo that did not receive the first response.
         if (Find(create.Hash) is { } known)
             return OperationResult.Done(known.Id);
         long forgettableMs = create.CreatedUnixMs - KeptAfterEndMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
-        // The clock of the silo that makes the token may be wrong: no more than there has to be room for.
+        // The creating silo's clock may be wrong, so remove only as many expired tokens as are needed to make room.
         else if (_byId.Count >= TokensMax && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
         if (_byId.Count >= TokensMax)

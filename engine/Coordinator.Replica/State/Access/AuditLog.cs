@@ -8,16 +8,22 @@ using Google.Protobuf;
 
 namespace Coordinator.Replica.State;
 
-/// <param name="OldVersion">0: there was none.</param>
-/// <param name="NewVersion">0: there is none any more.</param>
+/// <summary>A change that the audit log records.</summary>
+/// <param name="OldVersion">The previous version, or 0 if the item did not exist.</param>
+/// <param name="NewVersion">The new version, or 0 if the item was deleted.</param>
 internal readonly record struct AuditedChange(string Action, string Name, long OldVersion = 0, long NewVersion = 0);
 
-/// <param name="UnixMs">The time of day; 0: nobody has noted it. It is not in the hash, and neither is what follows.</param>
-/// <param name="SessionMetadata">What the session says of itself that has asked for it; of callers without a name that is all there is.</param>
+/// <summary>A record in the audit log.</summary>
+/// <param name="UnixMs">
+/// The wall-clock time, or 0 if none was recorded. This parameter and the next are not covered by the chained hash.
+/// </param>
+/// <param name="SessionMetadata">
+/// The metadata of the requesting session. It is the only information about an anonymous caller.
+/// </param>
 internal sealed record AuditEntry(
     long Number, long EntryIndex, long AtUs, string Caller, string Address, AuditedChange Change, ByteString Hash, long UnixMs, string SessionMetadata)
 {
-    /// <summary>For comparisons of replicas.</summary>
+    /// <summary>Returns the hash that is used to compare replicas.</summary>
     public ulong StateHash()
     {
         var hash = new StateHash((ulong)Number);
@@ -33,10 +39,11 @@ internal sealed record AuditEntry(
     }
 }
 
-/// <summary>
-/// Who has changed what, as the log has it. Invariants: numbers count up by one, and each hash is over the one before, so that a
-/// record that was left out or altered is noticed; at most as many are kept as the policy says.
-/// </summary>
+/// <summary>Records who changed what, in log order.</summary>
+/// <remarks>
+/// Record numbers are consecutive, and each hash covers the previous hash, so an omitted or altered record can be
+/// detected. The access policy limits the number of retained records.
+/// </remarks>
 internal sealed class AuditLog : ILargeList
 {
     public const int KeptByDefault = 10_000;
@@ -47,7 +54,7 @@ internal sealed class AuditLog : ILargeList
 
     private readonly List<AuditEntry> _entries = [];
 
-    // Those before it are no longer kept, and dropped many at a time.
+    // The index of the first retained record. Earlier records are removed from the list in batches.
     private int _start;
 
     private readonly ArrayBufferWriter<byte> _hashed = new(256);
@@ -55,36 +62,37 @@ internal sealed class AuditLog : ILargeList
     private string _lastAddress = "";
     private ulong _contentsHash;
 
-    /// <summary>Of the next entry.</summary>
+    /// <summary>The number of the next record.</summary>
     public long NextNumber { get; private set; } = 1;
 
-    /// <summary>Of the last entry, whether it is still kept or not.</summary>
+    /// <summary>The hash of the last record, even if that record is no longer retained.</summary>
     public ByteString LastHash { get; private set; } = ByteString.Empty;
 
     public int Count => _entries.Count - _start;
 
-    /// <summary>The sum of the hashes of the records that are kept.</summary>
+    /// <summary>The sum of the hashes of the retained records.</summary>
     ulong ILargeList.Hash => _contentsHash;
 
-    /// <summary>Of the oldest that is kept; <see cref="NextNumber"/>: none is.</summary>
+    /// <summary>The number of the oldest retained record, or <see cref="NextNumber"/> if there are none.</summary>
     public long FirstNumber => NextNumber - Count;
 
     public IEnumerable<AuditEntry> Entries => After(0);
 
-    /// <summary>Those that are kept of the ones after this number. Costs nothing for those before.</summary>
+    /// <summary>Returns the retained records after a number, without scanning the earlier ones.</summary>
     public IEnumerable<AuditEntry> After(long number) => _entries.Skip(_start + (int)Math.Clamp(number - FirstNumber + 1, 0, Count));
 
-    /// <summary>The newest first; 0: all.</summary>
+    /// <summary>Returns the records before a number, newest first. A number of 0 returns all records.</summary>
     public IEnumerable<AuditEntry> Before(long number)
     {
         for (long i = (number == 0 ? NextNumber : Math.Min(number, NextNumber)) - 1; i >= FirstNumber; i--)
             yield return _entries[_start + (int)(i - FirstNumber)];
     }
 
-    /// <param name="kept">0: <see cref="KeptByDefault"/>.</param>
+    /// <summary>Appends a record.</summary>
+    /// <param name="kept">The number of records to retain, or 0 for <see cref="KeptByDefault"/>.</param>
     public void Add(Identity? who, string sessionMetadata, AuditedChange change, in ApplyContext context, int kept)
     {
-        // Thousands of records of one caller keep one text, not the one that came with each command.
+        // Reuse the previous strings, so that thousands of records from one caller share them.
         string caller = NameOf(who, context.Level);
         if (_lastCaller != caller)
             _lastCaller = caller;
@@ -105,7 +113,7 @@ internal sealed class AuditLog : ILargeList
         : level >= FeatureLevels.OperatorsToldApart ? AccessRules.RecordedName(who)
         : who.Name;
 
-    /// <summary>From a snapshot, before the entries.</summary>
+    /// <summary>Sets the position when a snapshot is loaded, before its records are restored.</summary>
     public void StartAt(long nextNumber, ByteString lastHash) => (NextNumber, LastHash) = (nextNumber, lastHash);
 
     public void Restore(AuditEntry entry)
@@ -147,10 +155,12 @@ internal sealed class AuditLog : ILargeList
         SessionMetadata = entry.SessionMetadata,
     };
 
-    /// <summary>
-    /// SHA-256 of: the hash before; number, entry, old and new version as 64-bit little-endian numbers; caller, address, action
-    /// and name, each with its length in UTF-8 before it as 32 bits.
-    /// </summary>
+    /// <summary>Computes the SHA-256 hash of the next record.</summary>
+    /// <remarks>
+    /// The input starts with the previous hash. The record number, entry index, old version and new version follow as
+    /// 64-bit little-endian integers. The caller, address, action and name follow in UTF-8, each preceded by its 32-bit
+    /// length.
+    /// </remarks>
     private ByteString HashOfNext(long entryIndex, in AuditedChange change)
     {
         _hashed.ResetWrittenCount();

@@ -3,17 +3,18 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// Whom an access policy names. A change of the policy asks this for everybody who has a session, in one entry: so it finds what somebody
-/// gets by his own name and groups, however many others are named. Invariant: the policy is never changed.
-/// </summary>
+/// <summary>Indexes an access policy by identity and group. The indexed policy must never be modified.</summary>
+/// <remarks>
+/// A policy change looks up every session's owner within one entry. The cost of a lookup therefore must not depend on
+/// how many other identities the policy lists.
+/// </remarks>
 internal sealed class PolicyIndex
 {
     private readonly AccessPolicy _policy;
     private readonly Named<string> _roles;
     private readonly Named<AccessQuota> _quotas;
 
-    // By the roles that give them: thousands with the same roles share one list.
+    // Keyed by the set of roles, so that thousands of principals with the same roles share one list.
     private readonly Dictionary<string, List<AccessGrant>> _grants = new(StringComparer.Ordinal);
 
     public PolicyIndex(AccessPolicy policy)
@@ -23,11 +24,14 @@ internal sealed class PolicyIndex
         _quotas = new Named<AccessQuota>(policy.Quotas.Select(quota => (quota, quota.Identities, quota.Groups, quota.Everybody)));
     }
 
-    /// <param name="name">Empty: nobody has said who it is, and no name or group counts.</param>
+    /// <summary>Returns what the policy assigns to an identity.</summary>
+    /// <param name="name">
+    /// The identity's name. It is empty for an anonymous caller, which matches no identity or group.
+    /// </param>
     public List<AccessGrant> GrantsOf(string name, IReadOnlyList<string> groups)
     {
         string[] roles = [.. _roles.OfIdentity(name).Concat(_roles.OfGroups(name, groups)).Concat(_roles.OfEverybody).Distinct().Order(StringComparer.Ordinal)];
-        // No name has control characters.
+        // Role names contain no control characters, so the key is unambiguous.
         string key = string.Join('\n', roles);
         if (!_grants.TryGetValue(key, out List<AccessGrant>? grants))
             _grants.Add(key, grants = [.. _policy.Roles.Where(role => roles.Contains(role.Name)).SelectMany(role => role.Grants)]);

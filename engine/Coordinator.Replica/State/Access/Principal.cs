@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Who asks, or owns a session or a lease. Never changed but for the grants and limits, which are looked up anew when the policy has
-/// changed. One instance for each identity with its groups.
+/// A caller, or the owner of a session or lease. There is one instance for each combination of identity and groups. It
+/// is immutable except for its cached grants and limits, which are refreshed when the policy changes.
 /// </summary>
 internal sealed class Principal(string name, IReadOnlyList<string> groups, bool isOperator)
 {
@@ -12,15 +12,15 @@ internal sealed class Principal(string name, IReadOnlyList<string> groups, bool 
     private List<AccessGrant> _grants = [];
     private QuotaLimits? _limits;
 
-    /// <summary>Empty: nobody has said who it is.</summary>
+    /// <summary>The name, which is empty for an anonymous caller.</summary>
     public string Name => name;
 
     public IReadOnlyList<string> Groups => groups;
 
-    /// <summary>Of a silo: may do everything, whatever the policy says.</summary>
+    /// <summary>Whether this is a silo's operator, which has all permissions regardless of the policy.</summary>
     public bool IsOperator => isOperator;
 
-    /// <summary>Whether it is the one of its name with these groups.</summary>
+    /// <summary>Returns whether this principal has the given groups and operator flag.</summary>
     public bool Is(IReadOnlyList<string> otherGroups, bool isOtherOperator)
     {
         if (isOperator != isOtherOperator || groups.Count != otherGroups.Count)
@@ -34,8 +34,9 @@ internal sealed class Principal(string name, IReadOnlyList<string> groups, bool 
     }
 
     /// <summary>
-    /// Who owns what was this one's, now that <paramref name="who"/> has used it: still the same one, with the groups that it has now;
-    /// or, if nobody had said who it was, whoever does.
+    /// Returns the owner of this principal's session or lease after <paramref name="who"/> has used it. The same
+    /// identity stays the owner with its current groups. An anonymous owner is replaced by any caller except an
+    /// operator.
     /// </summary>
     public Principal AfterUseBy(Principal who) => who.Name == name || (name.Length == 0 && !who.IsOperator) ? who : this;
 

@@ -2,9 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>How much there is of each kind: of an identity's, or of names that begin alike.</summary>
-/// <param name="prefix">Null: it is an identity's.</param>
-/// <param name="limits">Of a prefix; an identity's follow from the policy and its groups.</param>
+/// <summary>The usage of each quota kind for one identity or one name prefix.</summary>
+/// <param name="prefix">The prefix, or <see langword="null"/> for the usage of an identity.</param>
+/// <param name="limits">The limits of a prefix. The limits of an identity depend on the policy and its groups.</param>
 internal sealed class QuotaCount(string identity, string? prefix = null, QuotaLimits? limits = null)
 {
     private readonly long[] _amounts = new long[QuotaLimits.Kinds.Length];

@@ -3,9 +3,11 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What there is of all that quotas bound. Invariant: a thing is counted where it begins and where it ends, and nowhere else, so that
-/// counting all anew comes to the same. As long as the policy has no quota nothing is counted.
+/// Counts the usage of everything that quotas limit. Nothing is counted while the policy has no quotas.
 /// </summary>
+/// <remarks>
+/// An item is counted only when it is created and when it is removed, so a full recount always gives the same result.
+/// </remarks>
 internal sealed class QuotaLedger
 {
     private readonly Dictionary<string, QuotaCount> _prefixes = new(StringComparer.Ordinal);
@@ -15,25 +17,25 @@ internal sealed class QuotaLedger
     private AccessPolicy _policy = new();
     private PolicyIndex _index = new(new AccessPolicy());
 
-    /// <summary>Of the prefixes, each once, the shortest first: a name costs a look-up for each.</summary>
+    /// <summary>The distinct prefix lengths in ascending order. Counting a name takes one lookup per length.</summary>
     private int[] _lengths = [];
     private bool _isTrying;
 
     public QuotaLedger() => _prefixesBySpan = _prefixes.GetAlternateLookup<ReadOnlySpan<char>>();
 
-    /// <summary>Those that have anything.</summary>
+    /// <summary>The identities with nonzero usage.</summary>
     public SortedBlocks<string, QuotaCount, OrdinalOrder> Identities => _identities;
 
-    /// <summary>In the order of the policy.</summary>
+    /// <summary>The usage of each prefix, in policy order.</summary>
     public IEnumerable<QuotaCount> Prefixes => _policy.Quotas.Where(quota => quota.HasPrefix).Select(quota => _prefixes[quota.Prefix]);
 
-    /// <summary>Whether there is anything that this one could exceed. An operator has no quota.</summary>
-    /// <param name="caller">Null: nobody was asked who he is.</param>
+    /// <summary>Returns whether any quota applies to a caller. Operators have no quotas.</summary>
+    /// <param name="caller">The caller, or <see langword="null"/> if the request has no identity.</param>
     public bool Binds(Principal? caller) => IsCounting && _policy.Enabled && caller is { IsOperator: false };
 
     private bool IsCounting => _policy.Quotas.Count > 0;
 
-    /// <summary>Counts all that there is, for the policy that the state has now.</summary>
+    /// <summary>Recounts all usage for the state's current policy.</summary>
     public void Restart(CoordinationState state)
     {
         (_policy, _index) = (state.Access.Policy, state.Access.Index);
@@ -55,7 +57,8 @@ internal sealed class QuotaLedger
             Count(job, 1);
     }
 
-    /// <param name="times">1: it begins; -1: it ends.</param>
+    /// <summary>Updates the usage for an item.</summary>
+    /// <param name="times">1 if the item is created, or -1 if it is removed.</param>
     public void CountSession(Principal owner, int times)
     {
         if (IsCounting)
@@ -69,7 +72,10 @@ internal sealed class QuotaLedger
             Count(part, !claim.IsHolding, times);
     }
 
-    /// <summary>An upgrade that waits has its holding already, and counts for nothing more.</summary>
+    /// <summary>
+    /// Updates the usage for one part of a claim. A waiting upgrade adds nothing, because its shared lock is already
+    /// counted.
+    /// </summary>
     /// <inheritdoc cref="CountSession"/>
     public void Count(ClaimPart part, bool waits, int times)
     {
@@ -98,7 +104,7 @@ internal sealed class QuotaLedger
             Add(job.Owner, job.Name, QuotaKind.Jobs, times);
     }
 
-    /// <summary>The session is another one's from now on, with all that it has.</summary>
+    /// <summary>Transfers a session and its grants and waits to another owner.</summary>
     public void ChangeOwner(Session session, Principal owner)
     {
         bool moves = IsCounting && IdentityOf(owner) != IdentityOf(session.Owner);
@@ -109,8 +115,13 @@ internal sealed class QuotaLedger
             CountAllOf(session, 1);
     }
 
-    /// <summary>The first quota that would be exceeded by what is counted in <paramref name="count"/>; null: none. Nothing stays counted.</summary>
-    /// <param name="owner">Whose it will be. Whether whoever asks has quotas, <see cref="Binds"/> says.</param>
+    /// <summary>
+    /// Returns the first quota that the usage added by <paramref name="count"/> would exceed, or <see langword="null"/>
+    /// if there is none. The added usage is reverted.
+    /// </summary>
+    /// <param name="owner">
+    /// The future owner. Use <see cref="Binds"/> first to check whether quotas apply to the caller.
+    /// </param>
     public ExceededQuota? FindExceeded(Principal owner, Action<QuotaLedger> count)
     {
         _isTrying = true;
@@ -122,7 +133,7 @@ internal sealed class QuotaLedger
         ExceededQuota? exceeded = null;
         for (int i = 0; i < after.Length && exceeded is null; i++)
         {
-            // Whoever has more than he may since a quota was lowered may still have less.
+            // An owner that is over a lowered quota can still reduce its usage.
             (QuotaCount use, QuotaKind kind, _) = _steps[i];
             if (after[i] > use[kind] && (use.Limits ?? owner.LimitsOf(_index))[kind] is { } limit && after[i] > limit)
                 exceeded = Describe(use, kind, limit);
@@ -133,17 +144,20 @@ internal sealed class QuotaLedger
         return exceeded;
     }
 
-    /// <summary>Of an operator, who has no quota, nothing is counted.</summary>
+    /// <summary>Returns the usage of a principal. An operator has no quotas, so its usage is always empty.</summary>
     public QuotaCount UseOf(Principal owner) =>
         !owner.IsOperator && _identities.TryGet(owner.Name, out QuotaCount? use) ? use : new QuotaCount(owner.Name);
 
-    /// <summary>Null: all is counted as it is. Costs a walk over everything.</summary>
+    /// <summary>
+    /// Recounts everything and describes any difference from the tracked usage. Returns <see langword="null"/> if the
+    /// counts match.
+    /// </summary>
     public string? FindDrift(CoordinationState state)
     {
         var anew = new QuotaLedger();
         anew.Restart(state);
         (string counted, string there) = (ToString(), anew.ToString());
-        return counted == there ? null : $"Quotas count\n{counted}and there is\n{there}";
+        return counted == there ? null : $"The tracked quota usage is\n{counted}but the actual usage is\n{there}";
     }
 
     public override string ToString()
@@ -156,7 +170,9 @@ internal sealed class QuotaLedger
         return text.ToString();
     }
 
-    /// <summary>Null: an operator's, who has no quota.</summary>
+    /// <summary>
+    /// Returns the identity to charge, or <see langword="null"/> for an operator, which has no quotas.
+    /// </summary>
     private static string? IdentityOf(Principal owner) => owner.IsOperator ? null : owner.Name;
 
     private static ExceededQuota Describe(QuotaCount use, QuotaKind kind, long limit)

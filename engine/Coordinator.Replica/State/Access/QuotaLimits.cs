@@ -2,10 +2,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// What an identity may keep, or all names that begin alike. For an identity the quota counts that names it, then those of its
-/// groups, then everybody's: for each kind by itself, and of several alike the highest.
-/// </summary>
+/// <summary>The quota limits of an identity or a name prefix.</summary>
+/// <remarks>
+/// For each kind, a quota that names the identity takes precedence over the quotas of its groups, which take precedence
+/// over the quotas for all callers. Among quotas of equal precedence, the highest limit applies.
+/// </remarks>
 internal sealed class QuotaLimits
 {
     public static readonly QuotaKind[] Kinds = Enum.GetValues<QuotaKind>();
@@ -16,7 +17,7 @@ internal sealed class QuotaLimits
     {
     }
 
-    /// <summary>Null: there is none.</summary>
+    /// <summary>The limit for a kind, or <see langword="null"/> if there is none.</summary>
     public long? this[QuotaKind kind] => _limits[(int)kind];
 
     public static QuotaLimits OfPrefix(AccessQuota quota)
@@ -35,7 +36,7 @@ internal sealed class QuotaLimits
         return limits;
     }
 
-    /// <summary>Where there is no limit yet.</summary>
+    /// <summary>Sets the limits for the kinds that do not have one yet.</summary>
     private void Take(IEnumerable<AccessQuota> quotas)
     {
         foreach (IGrouping<QuotaKind, QuotaLimit> alike in quotas.SelectMany(quota => quota.Limits).ToLookup(limit => limit.Kind))

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Answers how much there is of what quotas bound, and what the limits are.</summary>
+/// <summary>Serves queries for quota usage and limits.</summary>
 internal static class QuotaQueries
 {
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
@@ -28,7 +28,7 @@ internal static class QuotaQueries
 
     private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer answer)
     {
-        // Which groups somebody is in, his sessions know.
+        // An identity's groups are known only from its sessions.
         var owners = new Dictionary<string, Principal>(StringComparer.Ordinal);
         foreach (Session session in state.Sessions.ById.All())
             owners[session.Owner.Name] = session.Owner;
@@ -51,7 +51,9 @@ internal static class QuotaQueries
         }
     }
 
-    /// <summary>Whoever may use all of these names is told how many are left.</summary>
+    /// <summary>
+    /// Returns whether a caller can use all names with a prefix, and is therefore allowed to see that prefix's usage.
+    /// </summary>
     private static bool IsOwn(AccessControl access, Principal who, string prefix) =>
         Array.Exists(Kinds, kind => access.Allows(who, Permission.Write, kind, prefix) || access.Allows(who, Permission.Hold, kind, prefix));
 

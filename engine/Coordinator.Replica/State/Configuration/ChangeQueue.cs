@@ -1,6 +1,6 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>Changes in the order of their revisions: added at the end, dropped from the front.</summary>
+/// <summary>A queue of changes in revision order. Changes are added at the end and dropped from the front.</summary>
 internal sealed class ChangeQueue
 {
     private ConfigChange?[] _items = [];
@@ -10,7 +10,7 @@ internal sealed class ChangeQueue
 
     public ConfigChange this[int i] => _items[_start + i]!;
 
-    /// <summary>Those from an index on, as they are now.</summary>
+    /// <summary>Returns a copy of the changes from an index to the end.</summary>
     public ConfigChange[] From(int first) => _items[(_start + first)..(_start + Count)]!;
 
     public void Add(ConfigChange change)
@@ -27,7 +27,9 @@ internal sealed class ChangeQueue
             (_items, _start) = ([], 0);
     }
 
-    /// <summary>The index of the first change above the revision; <see cref="Count"/>: there is none.</summary>
+    /// <summary>
+    /// Returns the index of the first change after a revision, or <see cref="Count"/> if there is none.
+    /// </summary>
     public int FirstAbove(long revision)
     {
         int low = 0;

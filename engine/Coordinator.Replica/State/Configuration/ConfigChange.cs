@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What one revision did to one key. Invariant: <see cref="Before"/> and <see cref="After"/> are not both null, and
-/// <see cref="After"/> was made by this revision.
+/// The change that one revision made to one key. <see cref="Before"/> and <see cref="After"/> are never both
+/// <see langword="null"/>, and <see cref="After"/> was written by this revision.
 /// </summary>
 internal sealed class ConfigChange(string key, long revision, long logTimeUs, long unixMs, ConfigRecord? before, ConfigRecord? after)
 {
@@ -12,25 +12,27 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
 
     public long LogTimeUs { get; } = logTimeUs;
 
-    /// <summary>The time of day; 0: nobody has noted it.</summary>
+    /// <summary>The wall-clock time, or 0 if none was recorded.</summary>
     public long UnixMs { get; } = unixMs;
 
-    /// <summary>Null: the key was created.</summary>
+    /// <summary>The previous record, or <see langword="null"/> if the key was created.</summary>
     public ConfigRecord? Before { get; } = before;
 
-    /// <summary>Null: the key was deleted.</summary>
+    /// <summary>The new record, or <see langword="null"/> if the key was deleted.</summary>
     public ConfigRecord? After { get; } = after;
 
     /// <summary>
-    /// The sum of the hashes of all changes up to this one since the history was begun here: the difference of two is
-    /// the hash of what lies between, so that forgetting a million changes costs one subtraction.
+    /// The running sum of the hashes of all changes in the local history up to this one. The difference between two
+    /// sums is the hash of the changes in between, so compacting a million changes takes one subtraction.
     /// </summary>
     public ulong HashThrough { get; set; }
 
-    /// <summary>As <see cref="HashThrough"/>, of <see cref="Bytes"/>.</summary>
+    /// <summary>The running sum of <see cref="Bytes"/>, analogous to <see cref="HashThrough"/>.</summary>
     public long BytesThrough { get; set; }
 
-    /// <summary>What the history has to keep for it: the key, and the value that is no longer the present one.</summary>
+    /// <summary>
+    /// The size that the history retains for this change, which consists of the key and the replaced value.
+    /// </summary>
     public long Bytes => Key.Length + (Before is null ? 0 : Before.ValueSpan.Length + Before.ContentType.Length);
 
     public ulong Hash()

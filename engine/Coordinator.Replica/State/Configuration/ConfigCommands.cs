@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Carries out the commands that are about configuration. Invariant: each takes one revision if it changes anything, and
-/// none otherwise; one that is refused has changed nothing.
+/// Executes configuration commands. A command creates exactly one revision if it changes anything, and otherwise none.
+/// A rejected command changes nothing.
 /// </summary>
 internal sealed class ConfigCommands(ConfigStore store)
 {
@@ -15,7 +15,8 @@ internal sealed class ConfigCommands(ConfigStore store)
         or Command.OperationOneofCase.Transaction or Command.OperationOneofCase.CompactConfig
         or Command.OperationOneofCase.RollBackConfig;
 
-    /// <param name="session">Null: outside any session.</param>
+    /// <summary>Executes a configuration command.</summary>
+    /// <param name="session">The command's session, or <see langword="null"/> if it has none.</param>
     public OperationResult Execute(Command command, Session? session, in ApplyContext context) => command.OperationCase switch
     {
         Command.OperationOneofCase.PutConfig => Put(command.PutConfig, session, context),
@@ -23,13 +24,15 @@ internal sealed class ConfigCommands(ConfigStore store)
         Command.OperationOneofCase.Transaction => _transactions.Execute(command.Transaction, session, context),
         Command.OperationOneofCase.CompactConfig => Compact(command.CompactConfig.Revision),
         Command.OperationOneofCase.RollBackConfig => RollBack(command.RollBackConfig, context),
-        _ => throw new InvalidOperationException($"{command.OperationCase} is not about configuration."),
+        _ => throw new InvalidOperationException($"{command.OperationCase} is not a configuration command."),
     };
 
-    /// <summary>What the transaction found and did, once, if one was carried out since this was last asked.</summary>
+    /// <summary>
+    /// Returns and clears the operation results of the transaction that was executed since the last call, if any.
+    /// </summary>
     public IReadOnlyList<ConfigOperationResult> TakeOperations() => _transactions.TakeOperations();
 
-    /// <summary>One revision for all keys that ended with the session.</summary>
+    /// <summary>Deletes all keys that are bound to a session, in one revision.</summary>
     public void EndSession(Session session, in ApplyContext context)
     {
         var draft = new ConfigDraft(store, context.UnixMs);
@@ -118,7 +121,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
-    // What was not said is null; what does not exist is at version and revision 0.
+    // A null argument means no expectation. A missing key has version 0 and revision 0.
     private static bool IsAsExpected(ConfigRecord? record, long? version, long? modifyRevision) =>
         (version ?? record?.Version ?? 0) == (record?.Version ?? 0)
         && (modifyRevision ?? record?.ModifyRevision ?? 0) == (record?.ModifyRevision ?? 0);

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Walks the keys of a prefix as they were at a revision, in ordinal order: the present keys and those that the history
-/// knows, side by side. Only while the store is not changed.
+/// Enumerates the keys with a prefix as of a revision, in ordinal order, by merging the current keys with the keys in
+/// the history. The store must not change during the enumeration.
 /// </summary>
 internal ref struct ConfigCursor
 {
@@ -13,8 +13,8 @@ internal ref struct ConfigCursor
     private bool _hasPresent;
     private bool _hasChanged;
 
-    /// <param name="after">Begins behind this key, if it is not empty.</param>
-    /// <param name="revision">0: as it is now.</param>
+    /// <param name="after">The key after which to start, or an empty string to start at the beginning.</param>
+    /// <param name="revision">The revision to read, or 0 for the current state.</param>
     public ConfigCursor(ConfigStore store, string prefix, string after, long revision)
     {
         _prefix = prefix;

@@ -3,19 +3,24 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What the next revision would do, over what the store holds: read through it, the store is as if it had been done.
-/// Invariant: what it refuses has changed nothing in it, and nothing in the store before it is committed.
+/// The pending changes of the next revision, layered over the store. Reads through the draft see those changes.
 /// </summary>
-/// <param name="unixMs">The time of day, as people will be shown it.</param>
-/// <param name="caller">Whose it will be; null: nobody's.</param>
+/// <remarks>
+/// A rejected operation leaves the draft unchanged, and the store is unchanged until the draft is committed.
+/// </remarks>
+/// <param name="unixMs">The wall-clock time to record for display.</param>
+/// <param name="caller">The principal that is recorded as the writer, or <see langword="null"/> for none.</param>
 internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? caller = null)
 {
     private readonly SortedDictionary<string, ConfigRecord?> _changes = new(StringComparer.Ordinal);
 
-    // Keys that the draft binds to its session, less those that it takes from it: a limit holds for the sum.
+    // The net number of keys that the draft binds to its session. The per-session limit applies to this plus the keys
+    // already bound.
     private int _bound;
 
-    /// <summary>By key; null: it is deleted. Nothing that is missing is deleted.</summary>
+    /// <summary>
+    /// The new record for each changed key, or <see langword="null"/> for a deletion. Only existing keys are deleted.
+    /// </summary>
     public IReadOnlyDictionary<string, ConfigRecord?> Changes => _changes;
 
     public long Revision => store.Revision + 1;
@@ -25,7 +30,8 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
     public ConfigRecord? Find(string key) =>
         _changes.TryGetValue(key, out ConfigRecord? changed) ? changed : store.Find(key);
 
-    /// <param name="session">The session that puts it; null: none.</param>
+    /// <summary>Puts a key.</summary>
+    /// <param name="session">The writing session, or <see langword="null"/> if there is none.</param>
     public ErrorCode Put(PutConfig put, Session? session)
     {
         ConfigRecord? before = Find(put.Key);
@@ -42,7 +48,7 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
         return ErrorCode.Ok;
     }
 
-    /// <summary>The value of an earlier revision, as a put of now, bound to no session.</summary>
+    /// <summary>Puts the value from an earlier revision as a new write that is not bound to a session.</summary>
     public ErrorCode PutAgain(string key, ConfigRecord then)
     {
         if (IsFull(key))
@@ -51,7 +57,8 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
         return ErrorCode.Ok;
     }
 
-    /// <param name="deleted">How many keys that was: one, or none if it is missing.</param>
+    /// <summary>Deletes a key.</summary>
+    /// <param name="deleted">1 if the key was deleted, or 0 if it did not exist.</param>
     public ErrorCode Delete(string key, Session? session, out int deleted)
     {
         deleted = 0;
@@ -66,7 +73,9 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
         return ErrorCode.Ok;
     }
 
-    /// <summary>All keys with the prefix; the rules have made sure that the draft holds none of them.</summary>
+    /// <summary>
+    /// Deletes all keys with a prefix. Command validation guarantees that the draft has not changed any of them.
+    /// </summary>
     public ErrorCode DeletePrefix(string prefix, Session? session, out int deleted)
     {
         deleted = 0;
@@ -81,7 +90,7 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
         return ErrorCode.Ok;
     }
 
-    /// <summary>All keys that end with the session, however many the group's limits would let a command change.</summary>
+    /// <summary>Deletes all keys that are bound to a session, regardless of the limit on keys per revision.</summary>
     public void DeleteKeysOf(long sessionId)
     {
         foreach (string key in store.KeysOf(sessionId))

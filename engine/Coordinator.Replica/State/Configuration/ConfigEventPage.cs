@@ -2,37 +2,48 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>What one revision did to one key.</summary>
-/// <param name="Current">Null: the key was deleted.</param>
-/// <param name="Previous">Null: there was none, or it was not asked for.</param>
-/// <param name="UnixMs">The time of day; 0: nobody has noted it.</param>
+/// <summary>The change that one revision made to one key.</summary>
+/// <param name="Current">The new record, or <see langword="null"/> if the key was deleted.</param>
+/// <param name="Previous">
+/// The previous record, or <see langword="null"/> if there was none or it was not requested.
+/// </param>
+/// <param name="UnixMs">The wall-clock time, or 0 if none was recorded.</param>
 internal readonly record struct KeyEvent(string Key, ConfigRecord? Current, ConfigRecord? Previous, long UnixMs);
 
-/// <summary>All that one revision did to the keys that were asked for, in the order of keys; never nothing.</summary>
+/// <summary>All changes that one revision made to the requested keys, in key order. The list is never empty.</summary>
 internal sealed record RevisionEvents(long Revision, IReadOnlyList<KeyEvent> Events);
 
+/// <summary>A page of configuration events.</summary>
 /// <param name="Error">
-/// <see cref="ErrorCode.Compacted"/> or <see cref="ErrorCode.RevisionInFuture"/>: there are no events then.
+/// <see cref="ErrorCode.Compacted"/> or <see cref="ErrorCode.RevisionInFuture"/> if the read failed. The page then has
+/// no events.
 /// </param>
 /// <param name="NextRevision">
-/// From where to read on: every event below it has been read (a progress mark, rule 22). One above the group's revision
-/// when all has been read.
+/// The revision at which to continue. All earlier events have been read, so it serves as a progress mark (rule 22).
+/// After the last event, it is the group's revision plus one.
 /// </param>
 internal readonly record struct ConfigEventPage(
     ErrorCode Error, IReadOnlyList<RevisionEvents> Revisions, long NextRevision)
 {
-    /// <summary>Most changes that one page looks at, a revision that is begun aside: bounds the time of a read.</summary>
+    /// <summary>
+    /// The maximum number of changes that a page examines, apart from finishing the current revision. It bounds the
+    /// duration of a read.
+    /// </summary>
     public const int ChangesReadMax = 10_000;
 
     private const int EventBytes = 64;
 
-    /// <summary>The events of one key, or of all keys with a prefix, from a revision on, whole revisions only.</summary>
-    /// <param name="key">An empty prefix: of all keys.</param>
-    /// <param name="bytesMax">The page ends behind the revision that exceeds it, so that it always gets on.</param>
+    /// <summary>
+    /// Reads the events of a key or prefix, starting at a revision. A page contains only complete revisions.
+    /// </summary>
+    /// <param name="key">The key or prefix. An empty prefix matches all keys.</param>
+    /// <param name="bytesMax">
+    /// The target page size. The page ends after the revision that exceeds it, so a read always makes progress.
+    /// </param>
     public static ConfigEventPage Read(
         ConfigStore store, string key, bool isPrefix, long fromRevision, int bytesMax, bool withPrevious)
     {
-        // The revision after the present one is where a watcher waits that has seen all.
+        // A watcher that has seen everything waits at the revision after the current one.
         if (fromRevision > store.Revision + 1)
             return new ConfigEventPage(ErrorCode.RevisionInFuture, [], fromRevision);
         if (fromRevision <= store.History.CompactedRevision)
@@ -62,10 +73,10 @@ internal readonly record struct ConfigEventPage(
     }
 
     /// <summary>
-    /// As <see cref="Read"/>, of changes that were noted when they were made: nobody who waited for them misses one that is compacted
-    /// already, and a page costs no more than what is in it.
+    /// Builds a page like <see cref="Read"/>, but from changes that were collected as they were made. A waiting watcher
+    /// therefore misses no change that has since been compacted, and the cost depends only on the page's contents.
     /// </summary>
-    /// <param name="noted">All that concern the watch, oldest first.</param>
+    /// <param name="noted">All changes that match the watch, oldest first.</param>
     public static ConfigEventPage Of(
         ConfigStore store, IReadOnlyList<ConfigChange> noted, long fromRevision, int bytesMax, bool withPrevious)
     {
@@ -81,9 +92,11 @@ internal readonly record struct ConfigEventPage(
         return reader.Page(store.Revision + 1);
     }
 
-    /// <param name="bytesMax">Of a page.</param>
-    /// <param name="withPrevious">Whether to add what was there before.</param>
-    /// <param name="throughRevision">A page does not end before it: what follows could not be read from the history.</param>
+    /// <param name="bytesMax">The target page size.</param>
+    /// <param name="withPrevious">Whether to include the previous records.</param>
+    /// <param name="throughRevision">
+    /// The revision through which the page must extend, because the history can no longer supply those changes.
+    /// </param>
     private sealed class Reader(int bytesMax, bool withPrevious, long throughRevision = 0)
     {
         private readonly List<RevisionEvents> _revisions = [];
@@ -92,7 +105,7 @@ internal readonly record struct ConfigEventPage(
         private int _looked;
         private long _revision;
 
-        // Only between revisions: a page has all of a revision or nothing of it.
+        // A page ends only between revisions, so it never contains part of a revision.
         public bool EndsBefore(long revision)
         {
             bool isBetween = _looked > 0 && revision != _revision;

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Commands of configuration as hashes, field by field: protobuf promises no bytes that are always the same.</summary>
+/// <summary>
+/// Hashes configuration commands field by field, because Protobuf does not guarantee a deterministic serialization.
+/// </summary>
 internal static class ConfigHash
 {
     public static void Add(ref StateHash hash, Command command)
@@ -27,7 +29,7 @@ internal static class ConfigHash
         }
     }
 
-    /// <summary>What a transaction is about: its keys, and what it would do to them.</summary>
+    /// <summary>Hashes a transaction's keys and the kinds of its operations.</summary>
     public static ulong KeysOf(Transaction transaction)
     {
         var hash = new StateHash((ulong)transaction.Then.Count);

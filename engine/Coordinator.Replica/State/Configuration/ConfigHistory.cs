@@ -1,23 +1,25 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// All changes above <see cref="CompactedRevision"/>, in the order of revisions and within one in that of keys, and once
-/// more by key. Invariant: each revision above it has at least one change, and a change's record before is the record
-/// after the same key's change before it.
+/// All changes after <see cref="CompactedRevision"/>, ordered by revision and then by key, with a second index by key.
 /// </summary>
 /// <remarks>
-/// Compaction moves a boundary, at once and the same on every replica. What lies below it is dropped little by little:
-/// that takes memory for a while, but is in no answer, no hash and no snapshot.
+/// Every retained revision has at least one change, and a change's previous record is the result of the preceding
+/// change to that key. Compaction moves a boundary immediately and identically on every replica. Changes below the
+/// boundary are freed gradually. They use memory for a while, but never appear in a response, hash or snapshot.
 /// </remarks>
 internal sealed class ConfigHistory(long compactedRevision)
 {
-    /// <summary>An entry drops so many changes at most, and as many again as were added since the entry before: so the backlog always shrinks.</summary>
+    /// <summary>
+    /// The number of compacted changes that one entry frees, in addition to the number added since the previous entry.
+    /// The backlog therefore always shrinks.
+    /// </summary>
     public const int DroppedPerEntry = 512;
 
     private readonly SortedBlocks<string, ChangeQueue, OrdinalOrder> _byKey = new();
     private readonly ChangeQueue _changes = new();
 
-    // The first change above the boundary, and the sums over all below it.
+    // The index of the first change above the boundary, and the sums for the changes below it.
     private int _first;
     private ulong _hashBelow;
     private long _bytesBelow;
@@ -25,32 +27,36 @@ internal sealed class ConfigHistory(long compactedRevision)
     private long _bytesThrough;
     private int _added;
 
-    /// <summary>The oldest revision whose state can be read; what happened in it and before is forgotten.</summary>
+    /// <summary>
+    /// The oldest revision whose state can be read. The changes of this and earlier revisions are discarded.
+    /// </summary>
     public long CompactedRevision { get; private set; } = compactedRevision;
 
-    /// <summary>The oldest time of which it is known what was in force then; without a time nothing is known of any.</summary>
+    /// <summary>
+    /// The earliest time for which the current revision is known. It has no time until the first time is recorded.
+    /// </summary>
     public TimedRevision Oldest { get; private set; }
 
-    /// <summary>Of the changes that are kept.</summary>
+    /// <summary>The number of retained changes.</summary>
     public int Count => _changes.Count - _first;
 
-    /// <summary>The sum of the hashes of the changes that are kept.</summary>
+    /// <summary>The sum of the hashes of the retained changes.</summary>
     public ulong Hash => _hashThrough - _hashBelow;
 
     public long Bytes => _bytesThrough - _bytesBelow;
 
-    /// <summary>Changes below the boundary that are still in memory.</summary>
+    /// <summary>The number of compacted changes that are still in memory.</summary>
     public int Backlog => _first;
 
     public ConfigChange this[int i] => _changes[_first + i];
 
-    /// <summary>Those that are kept now, whatever happens to the history.</summary>
+    /// <summary>Returns a copy of the retained changes.</summary>
     public ConfigChange[] Copy() => _changes.From(_first);
 
-    /// <summary>The changes of each key that has any, some of them perhaps below the boundary.</summary>
+    /// <summary>The changes for each key. They can include compacted changes.</summary>
     public SortedBlocks<string, ChangeQueue, OrdinalOrder> ByKey => _byKey;
 
-    /// <summary>What the last entry has changed, which may be compacted already.</summary>
+    /// <summary>Returns the last entry's changes after a revision, even if they are already compacted.</summary>
     public IEnumerable<ConfigChange> LastSince(long revision)
     {
         for (int i = _changes.FirstAbove(revision); i < _changes.Count; i++)
@@ -68,10 +74,12 @@ internal sealed class ConfigHistory(long compactedRevision)
         ofKey.Add(change);
     }
 
-    /// <summary>The index of the first change that is kept and above the revision; <see cref="Count"/>: there is none.</summary>
+    /// <summary>
+    /// Returns the index of the first retained change after a revision, or <see cref="Count"/> if there is none.
+    /// </summary>
     public int FirstAbove(long revision) => _changes.FirstAbove(Math.Max(revision, CompactedRevision)) - _first;
 
-    /// <summary>Whether the key was changed since the revision, and what it was at it then.</summary>
+    /// <summary>Returns whether a key has changed since a revision, and if so, its record at that revision.</summary>
     public bool ChangedSince(string key, long revision, out ConfigRecord? then)
     {
         then = null;
@@ -85,7 +93,7 @@ internal sealed class ConfigHistory(long compactedRevision)
         return first < changes.Count;
     }
 
-    /// <summary>Moves the boundary up; it never moves down.</summary>
+    /// <summary>Advances the compaction boundary, which never moves back.</summary>
     public void Compact(long revision)
     {
         if (revision <= CompactedRevision)
@@ -100,7 +108,9 @@ internal sealed class ConfigHistory(long compactedRevision)
             Oldest = new TimedRevision(last.Revision, last.UnixMs);
     }
 
-    /// <summary>What the limits no longer allow to be kept, decided by the log alone: by number, age and bytes.</summary>
+    /// <summary>
+    /// Compacts the changes that exceed the limits on count, age and size. The result depends only on the log.
+    /// </summary>
     public void Compact(StateSettings settings, long revision, long logTimeUs)
     {
         Compact(revision - settings.HistoryRevisions);
@@ -108,21 +118,21 @@ internal sealed class ConfigHistory(long compactedRevision)
             Compact(LastOf(settings, logTimeUs).Revision);
     }
 
-    /// <summary>From the first entry on that tells the time of day.</summary>
+    /// <summary>Starts the time index at the first entry that carries a wall-clock time.</summary>
     public void BeginTimes(long revision, long unixMs)
     {
         if (Oldest.UnixMs == 0)
             Oldest = new TimedRevision(revision, unixMs);
     }
 
-    /// <summary>From a snapshot.</summary>
+    /// <summary>Restores the earliest known time from a snapshot.</summary>
     public void Restore(TimedRevision oldest) => Oldest = oldest;
 
     /// <summary>
-    /// What was in force at a time of day. Where the clock was set back it has shown that time twice: then it is not certain, and
-    /// <paramref name="other"/> is the revision that it may have been as well.
+    /// Finds the revision that was current at a wall-clock time. If the clock was set back and the time occurred twice,
+    /// <paramref name="other"/> receives the other possible revision.
     /// </summary>
-    /// <returns>Null: nothing is known of that time any more.</returns>
+    /// <returns>The revision, or <see langword="null"/> if that time is no longer in the history.</returns>
     public TimedRevision? FindAt(long unixMs, out long other)
     {
         other = 0;
@@ -151,14 +161,15 @@ internal sealed class ConfigHistory(long compactedRevision)
             string key = _changes[0].Key;
             _changes.DropFirst();
             if (!_byKey.TryGet(key, out ChangeQueue? ofKey))
-                throw new InvalidOperationException($"The history does not know key '{key}', whose change it drops.");
+                throw new InvalidOperationException($"The history has no index entry for the key '{key}', whose change is being dropped.");
             ofKey.DropFirst();
             if (ofKey.Count == 0)
                 _byKey.Remove(key);
         }
     }
 
-    // The last change that is too old, or that has to go for the bytes to fit: both only grow along the queue.
+    // Finds the last change that must be dropped because of its age or the size limit. Both criteria are monotonic
+    // along the queue.
     private ConfigChange LastOf(StateSettings settings, long logTimeUs)
     {
         int low = 0;
@@ -178,5 +189,6 @@ internal sealed class ConfigHistory(long compactedRevision)
     }
 }
 
-/// <param name="UnixMs">The time of day at which it was made; 0: nobody has noted it.</param>
+/// <summary>A revision and its time.</summary>
+/// <param name="UnixMs">The wall-clock time at which the revision was created, or 0 if none was recorded.</param>
 internal readonly record struct TimedRevision(long Revision, long UnixMs);

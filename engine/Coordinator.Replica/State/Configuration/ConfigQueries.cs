@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Answers queries of configuration, as it is now or as it was at a revision that is kept.</summary>
+/// <summary>Serves configuration queries for the current revision or a retained revision.</summary>
 internal static class ConfigQueries
 {
     public static ErrorCode Get(ConfigStore store, GetConfig get, QueryAnswer answer)
@@ -56,13 +56,13 @@ internal static class ConfigQueries
             answer.CompactedRevision = store.History.Oldest.Revision;
             answer.RevisionUnixMs = store.History.Oldest.UnixMs;
             answer.Message = answer.RevisionUnixMs == 0
-                ? "The times of changes are not noted yet: that begins with feature level 10, when the upgrade is confirmed."
-                : "What was in force then is no longer known.";
+                ? "Change times are not recorded yet. Recording starts when the upgrade to feature level 10 is confirmed."
+                : "The configuration history for that time has been compacted.";
         }
         else if (other != 0)
         {
             answer.Error = ErrorCode.InvalidRequest;
-            answer.Message = $"The silos' clocks were set back, and have shown that time twice: name the revision, {other} or {found.Revision}.";
+            answer.Message = $"That time is ambiguous because the server clocks were set back. Specify the revision instead: {other} or {found.Revision}.";
         }
         else
         {

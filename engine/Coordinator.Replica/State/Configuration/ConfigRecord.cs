@@ -5,13 +5,16 @@ using Google.Protobuf;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What a key was from one revision to the next that changed it. Never changed: the present and the history share it.
-/// Invariant: version 1 when create and modify revision are one, otherwise create revision &lt; modify revision ≤ the
-/// group's.
+/// The value and metadata of a key between two changes. A record is immutable and is shared by the current state and
+/// the history.
 /// </summary>
+/// <remarks>
+/// The version is 1 if the create and modify revisions are equal. Otherwise, create revision &lt; modify revision ≤ the
+/// group's revision.
+/// </remarks>
 internal class ConfigRecord
 {
-    // Without the object around it, which a million keys would keep a million times.
+    // Stored without its ByteString wrapper, which would add an object for every key.
     private readonly byte[] _value;
 
     private protected ConfigRecord(ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs)
@@ -30,23 +33,28 @@ internal class ConfigRecord
 
     public string ContentType { get; }
 
-    /// <summary>1 when the key was created, +1 with each put.</summary>
+    /// <summary>The version, which is 1 when the key is created and increases with each put.</summary>
     public long Version { get; }
 
     public long CreateRevision { get; }
 
     public long ModifyRevision { get; }
 
-    /// <summary>The time of day of <see cref="ModifyRevision"/>; 0: nobody has noted it.</summary>
+    /// <summary>The wall-clock time of <see cref="ModifyRevision"/>, or 0 if none was recorded.</summary>
     public long ModifyUnixMs { get; }
 
-    /// <summary>The key ends with this session; 0: it is bound to none.</summary>
+    /// <summary>
+    /// The session to which the key is bound, or 0 if there is none. The key is deleted when that session ends.
+    /// </summary>
     public virtual long SessionId => 0;
 
-    /// <summary>The identity that has put it, and whose quota it counts for; null: that of nobody.</summary>
+    /// <summary>
+    /// The identity that wrote the key and whose quota it counts against, or <see langword="null"/> if there is none.
+    /// </summary>
     public virtual string? Writer => null;
 
-    /// <param name="sessionId">0: the key is bound to none.</param>
+    /// <summary>Creates a record of the smallest suitable type.</summary>
+    /// <param name="sessionId">The session to bind the key to, or 0 for none.</param>
     public static ConfigRecord Of(
         ByteString value, string contentType, long version, long createRevision, long modifyRevision, long sessionId, string? writer = null,
         long modifyUnixMs = 0) =>
@@ -54,7 +62,7 @@ internal class ConfigRecord
         : writer is not null ? new OwnedConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
         : new ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs);
 
-    /// <summary>Bytes that a quota counts for the key.</summary>
+    /// <summary>Returns the number of bytes that count against a quota for this key.</summary>
     public long SizeWith(string key) => Encoding.UTF8.GetByteCount(key) + _value.Length + Encoding.UTF8.GetByteCount(ContentType);
 
     public ulong HashWith(string key)
@@ -73,14 +81,18 @@ internal class ConfigRecord
         return hash.Value;
     }
 
-    // What was read from a message or a snapshot is the whole of an array that nobody changes.
+    // A value that was parsed from a message or snapshot spans a whole array that is never modified, so it needs no
+    // copy.
     private static byte[] ArrayOf(ByteString value) =>
         MemoryMarshal.TryGetArray(value.Memory, out ArraySegment<byte> whole) && whole.Count == whole.Array!.Length
             ? whole.Array
             : value.ToByteArray();
 }
 
-/// <summary>Of a key that somebody has put. A type of its own, as the next: a million keys that are nobody's need no room for a name.</summary>
+/// <summary>
+/// A record with a known writer. It is a separate type, as is <see cref="BoundConfigRecord"/>, so that plain records
+/// need no space for these fields.
+/// </summary>
 internal class OwnedConfigRecord(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, string? writer)
     : ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs)
@@ -88,7 +100,7 @@ internal class OwnedConfigRecord(
     public override string? Writer { get; } = writer;
 }
 
-/// <summary>Of a key that ends with a session.</summary>
+/// <summary>A record of a key that is bound to a session.</summary>
 internal sealed class BoundConfigRecord(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, long sessionId,
     string? writer)

@@ -3,20 +3,21 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// The group's configuration: keys in ordinal order, and what they were before. Invariants: <see cref="Revision"/> rises
-/// by one with each change and with nothing else; a key that is bound to a session is in that session's set.
-/// </summary>
+/// <summary>The group's configuration, which consists of the keys in ordinal order and their history.</summary>
+/// <remarks>
+/// <see cref="Revision"/> increases by exactly one with each committed change. A key that is bound to a session is
+/// always in that session's key set.
+/// </remarks>
 internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, long compactedRevision, long revision)
 {
     private const int ContentTypesKept = 256;
 
-    // Of a record in a snapshot: its numbers and lengths.
+    // The approximate size of a record's numbers and length prefixes in a snapshot.
     private const int FixedBytes = 48;
 
     private static readonly SortedSet<string> NoKeys = [];
 
-    // Only ever asked for a text that is at hand, never walked: no order of hashes shows.
+    // Used only for lookups and never enumerated, so its order cannot affect the state.
     private readonly Dictionary<string, string> _contentTypes = new(StringComparer.Ordinal);
 
     private readonly SortedBlocks<long, SortedSet<string>, Int64Order> _bySession = new();
@@ -33,30 +34,32 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     public long Revision { get; private set; } = revision;
 
     /// <summary>
-    /// The sum of the hashes of all records and of all changes that are kept: the same whatever order they came in, so
-    /// that a change costs no more than the record that it changes.
+    /// The sum of the hashes of all records and retained changes. A sum is independent of order, so an update only has
+    /// to hash the changed record.
     /// </summary>
     public ulong ContentsHash => _recordsHash + History.Hash;
 
     /// <summary>
-    /// About what a snapshot needs for all keys, without the history, which has a limit of its own. No part of the replicated state: a
-    /// record's fixed part is a guess.
+    /// The approximate size of all keys in a snapshot, excluding the history, which has its own limit. It is an
+    /// estimate and is not part of the replicated state.
     /// </summary>
     public long Bytes => _recordBytes + ((long)_records.Count * FixedBytes);
 
     public ConfigRecord? Find(string key) => _records.TryGet(key, out ConfigRecord? record) ? record : null;
 
-    /// <summary>The keys that end with the session, in their order.</summary>
+    /// <summary>Returns the keys that are bound to a session, in order.</summary>
     public IReadOnlySet<string> KeysOf(long sessionId) =>
         _bySession.TryGet(sessionId, out SortedSet<string>? keys) ? keys : NoKeys;
 
-    /// <summary>Null when what a revision holds can be read; otherwise why not.</summary>
+    /// <summary>Returns the reason why a revision cannot be read, or <see langword="null"/> if it can.</summary>
     public ErrorCode? WhyUnreadable(long asked) =>
         asked > Revision ? ErrorCode.RevisionInFuture
         : asked < History.CompactedRevision ? ErrorCode.Compacted
         : null;
 
-    /// <summary>The quota that the draft would exceed as a whole; null: none.</summary>
+    /// <summary>
+    /// Returns the quota that the draft as a whole would exceed, or <see langword="null"/> if there is none.
+    /// </summary>
     public ExceededQuota? FindExceeded(ConfigDraft draft, Principal? caller) =>
         quotas.Binds(caller) ? FindExceeded(draft.Changes, caller!) : null;
 
@@ -71,7 +74,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         }
     });
 
-    /// <summary>Everything that a draft changes, as one revision; nothing if it changes nothing.</summary>
+    /// <summary>Commits all changes of a draft as one revision. An empty draft creates no revision.</summary>
     public void Commit(ConfigDraft draft, long logTimeUs)
     {
         if (draft.Changes.Count == 0)
@@ -79,7 +82,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         Revision++;
         foreach ((string named, ConfigRecord? after) in draft.Changes)
         {
-            // The history keeps no string of its own for each change of a key.
+            // Reuse the stored key string, so that the history does not keep a copy for each change.
             string key = _records.TryGet(named, out string? kept, out ConfigRecord? before) ? kept : named;
             if (before is not null)
                 Remove(key, before, isReplaced: after is not null);
@@ -89,18 +92,19 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         }
     }
 
-    /// <summary>At the end of each entry: what the limits no longer allow is compacted.</summary>
+    /// <summary>Compacts the history according to its limits. Called at the end of each entry.</summary>
     public void Tidy(long logTimeUs)
     {
-        // Before, so that what this entry itself has changed is there for those who watch it, whatever is compacted.
+        // Drop the backlog first, so that this entry's own changes stay available to watchers even if they are
+        // compacted now.
         History.DropBacklog();
         History.Compact(settings, Revision, logTimeUs);
     }
 
-    /// <summary>From a snapshot.</summary>
+    /// <summary>Adds a record from a snapshot.</summary>
     public void Restore(string key, ConfigRecord record) => Insert(key, record, isNew: true);
 
-    /// <summary>A million keys share a few content types: one string each, not a million.</summary>
+    /// <summary>Interns a content type, because a few content types are shared by many keys.</summary>
     public string OneInstance(string contentType)
     {
         if (_contentTypes.TryGetValue(contentType, out string? kept))
@@ -110,7 +114,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         return contentType;
     }
 
-    /// <summary>With the writer's name, which counts for no quota.</summary>
+    /// <summary>Returns a record's size including the writer's name, which does not count against quotas.</summary>
     private static long SizeOf(string key, ConfigRecord record) =>
         record.SizeWith(key) + (record.Writer is { } writer ? Encoding.UTF8.GetByteCount(writer) : 0);
 

@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Compares, then one branch, all of it in one revision or nothing.</summary>
+/// <summary>
+/// Executes transactions. It evaluates the comparisons and then applies one branch atomically in a single revision.
+/// </summary>
 internal sealed class ConfigTransactions(ConfigStore store)
 {
     private List<ConfigOperationResult> _operations = [];
@@ -62,7 +64,7 @@ internal sealed class ConfigTransactions(ConfigStore store)
                 result.Entry = draft.Find(key) is { } record ? ConfigQueries.Describe(key, record, keysOnly: false) : null;
                 break;
             default:
-                throw new InvalidOperationException($"{operation.OperationCase} passed the rules but is no operation.");
+                throw new InvalidOperationException($"The unknown operation {operation.OperationCase} passed validation.");
         }
         result.DeletedKeys = deleted;
         return error;
@@ -77,7 +79,7 @@ internal sealed class ConfigTransactions(ConfigStore store)
             Holds(compare.Relation, (record?.ModifyRevision ?? 0).CompareTo(compare.ModifyRevision)),
         Compare.TargetOneofCase.Value => record is not null && Holds(compare.Relation, Order(record.Value, compare.Value)),
         Compare.TargetOneofCase.Exists => Holds(compare.Relation, (record is not null).CompareTo(compare.Exists)),
-        _ => throw new InvalidOperationException($"{compare.TargetCase} passed the rules but is nothing to compare with."),
+        _ => throw new InvalidOperationException($"The unknown comparison target {compare.TargetCase} passed validation."),
     };
 
     private static bool Holds(CompareRelation relation, int order) => relation switch
@@ -86,7 +88,7 @@ internal sealed class ConfigTransactions(ConfigStore store)
         CompareRelation.NotEqual => order != 0,
         CompareRelation.Less => order < 0,
         CompareRelation.Greater => order > 0,
-        _ => throw new InvalidOperationException($"Relation {relation} passed the rules but is none."),
+        _ => throw new InvalidOperationException($"The unknown relation {relation} passed validation."),
     };
 
     private static int Order(ByteString x, ByteString y) => x.Span.SequenceCompareTo(y.Span);

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Finds keys by a part of their name, or shows one folder of them. Invariant: as with <see cref="HoldingSearch"/> an answer costs a
-/// bounded number of looks; a folder costs one, however many keys are in it.
+/// Finds keys by a part of their name, or lists one folder. As in <see cref="HoldingSearch"/>, a query examines a
+/// bounded number of items. A subfolder counts as one item regardless of how many keys it contains.
 /// </summary>
 internal static class KeySearch
 {
@@ -43,6 +43,8 @@ internal static class KeySearch
         return answer;
     }
 
-    /// <summary>Sorts behind all keys of a folder, and before all others that come after it: '0' follows '/'.</summary>
+    /// <summary>
+    /// Returns a key that sorts after all keys in a folder and not after any later key. It relies on '0' following '/'.
+    /// </summary>
     private static string Behind(string folder) => $"{folder[..^1]}0";
 }

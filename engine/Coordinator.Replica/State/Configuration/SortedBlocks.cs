@@ -3,12 +3,13 @@ using System.Diagnostics.CodeAnalysis;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A sorted map in blocks: keys in arrays of at most <see cref="BlockCapacity"/>, the blocks in order in one array. A
-/// search is two binary searches, an insertion moves at most a block, a million keys cost about 24 bytes each.
-/// Invariants: no block is empty, and keys strictly increase through each block and from block to block; a block that a
-/// copy shares is never changed, but replaced by one of its own.
+/// A sorted map that stores its keys in ordered blocks of at most <see cref="BlockCapacity"/> keys. A lookup is two
+/// binary searches, an insertion moves at most one block, and a key takes about 24 bytes.
 /// </summary>
-/// <remarks>A dictionary would be faster, but has no order: listings and snapshots need one that no hash decides.</remarks>
+/// <remarks>
+/// No block is empty, and keys strictly increase within and across blocks. A block that is shared with a copy is cloned
+/// before it is modified. A dictionary would be faster, but lists and snapshots need a deterministic order.
+/// </remarks>
 internal sealed class SortedBlocks<TKey, TValue, TOrder>
     where TValue : class
     where TOrder : struct, IComparer<TKey>
@@ -18,17 +19,18 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
     private Block[] _blocks = [];
     private int _blockCount;
 
-    // The block that was emptied last: a map that goes from nothing to one and back would allocate one each time.
+    // The most recently emptied block. Without it, a map that alternates between zero and one item would allocate a
+    // block each time.
     private Block? _spare;
 
-    // What the blocks carry that this map alone has.
+    // The token that marks the blocks that this map owns exclusively.
     private object _owner = new();
 
     public int Count { get; private set; }
 
     /// <summary>
-    /// The map as it is now, for another thread if need be. Costs a reference for each block, and later the copy of each block
-    /// that is changed. The values are the same ones: only for those that never change.
+    /// Returns a copy-on-write snapshot of the map that another thread can read. It copies one reference per block now,
+    /// and a whole block when that block is next modified. The values are shared, so they must be immutable.
     /// </summary>
     public SortedBlocks<TKey, TValue, TOrder> Copy()
     {
@@ -43,7 +45,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
 
     public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value) => TryGet(key, out _, out value);
 
-    /// <param name="kept">The equal key that is there: whoever keeps it too keeps nothing new.</param>
+    /// <summary>Gets a value and the stored key.</summary>
+    /// <param name="kept">The stored instance of the key, which callers can retain instead of their own copy.</param>
     public bool TryGet(TKey key, [MaybeNullWhen(false)] out TKey kept, [MaybeNullWhen(false)] out TValue value)
     {
         int b = BlockFor(key);
@@ -52,7 +55,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         return slot >= 0;
     }
 
-    /// <exception cref="InvalidOperationException">The key is there already.</exception>
+    /// <summary>Adds a key.</summary>
+    /// <exception cref="InvalidOperationException">The key already exists.</exception>
     public void Add(TKey key, TValue value)
     {
         if (_blockCount == 0)
@@ -60,7 +64,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         int b = Math.Max(BlockFor(key), 0);
         int slot = ~_blocks[b].Find(key);
         if (slot < 0)
-            throw new InvalidOperationException($"The key {key} is there already.");
+            throw new InvalidOperationException($"The key {key} already exists.");
         if (_blocks[b].Count == BlockCapacity && Split(b, slot))
         {
             b++;
@@ -70,13 +74,14 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         Count++;
     }
 
-    /// <exception cref="InvalidOperationException">The key is not there.</exception>
+    /// <summary>Replaces the value of a key.</summary>
+    /// <exception cref="InvalidOperationException">The key does not exist.</exception>
     public void Replace(TKey key, TValue value)
     {
         int b = BlockFor(key);
         int slot = b < 0 ? -1 : _blocks[b].Find(key);
         if (slot < 0)
-            throw new InvalidOperationException($"The key {key} is not there.");
+            throw new InvalidOperationException($"The key {key} does not exist.");
         Own(b).Values[slot] = value;
     }
 
@@ -95,10 +100,10 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
 
     public Cursor All() => new(this, 0, -1);
 
-    /// <summary>Everything from <paramref name="key"/> on, itself included.</summary>
+    /// <summary>Returns a cursor over the items at or after <paramref name="key"/>.</summary>
     public Cursor From(TKey key) => Seek(key, inclusive: true);
 
-    /// <summary>Everything behind <paramref name="key"/>.</summary>
+    /// <summary>Returns a cursor over the items after <paramref name="key"/>.</summary>
     public Cursor After(TKey key) => Seek(key, inclusive: false);
 
     private Cursor Seek(TKey key, bool inclusive)
@@ -111,7 +116,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         return new Cursor(this, b, before);
     }
 
-    // The last block whose first key is not above the key; -1: the key is before all.
+    // Returns the last block whose first key is not greater than the key, or -1 if the key precedes all blocks.
     private int BlockFor(TKey key)
     {
         int low = 0;
@@ -127,8 +132,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         return high;
     }
 
-    // Makes room in a full block. True: the new key belongs into the block behind it. Ascending insertions, as of
-    // session ids and while a snapshot is read, leave full blocks behind, not half-full ones.
+    // Splits a full block, and returns true if the new key belongs in the second block. Ascending insertions, such as
+    // session IDs or keys from a snapshot, leave full blocks instead of half-full ones.
     private bool Split(int b, int slot)
     {
         int keep = b == _blockCount - 1 && slot == BlockCapacity ? BlockCapacity : BlockCapacity / 2;
@@ -148,7 +153,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
             MergeWithNext(b - 1);
     }
 
-    // Not up to the brim: the next insertion would split again.
+    // Leave spare room, or the next insertion would split the block again.
     private bool FitTogether(int b) => _blocks[b].Count + _blocks[b + 1].Count <= BlockCapacity * 3 / 4;
 
     private void MergeWithNext(int b)
@@ -166,7 +171,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         _blockCount++;
     }
 
-    // To be changed: before that, a block that a copy shares.
+    // Returns a block for modification, cloning it first if it is shared with a copy.
     private Block Own(int b)
     {
         Block block = _blocks[b];
@@ -191,7 +196,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         _blocks[_blockCount] = null!;
     }
 
-    /// <summary>Walks forward. Only while the map is not changed.</summary>
+    /// <summary>A forward cursor. The map must not be modified while the cursor is in use.</summary>
     internal struct Cursor(SortedBlocks<TKey, TValue, TOrder> map, int block, int slot)
     {
         public readonly TKey Key => map._blocks[block].Keys[slot];
@@ -209,7 +214,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         }
 
         /// <summary>
-        /// How many keys from here on belong, up to the first that does not: a whole block costs one question.
+        /// Counts the keys from the current position up to the first one that does not match. A fully matching block
+        /// takes one predicate call.
         /// </summary>
         public int CountWhile(Func<TKey, bool> belongs)
         {
@@ -250,7 +256,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
             return copy;
         }
 
-        // The slot of the key, or the complement of where it would be.
+        // Returns the slot of the key, or the bitwise complement of its insertion point.
         public int Find(TKey key)
         {
             int low = 0;
@@ -287,7 +293,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
             Values[Count] = default!;
         }
 
-        // Moves all from a slot on to the end of another block.
+        // Moves the items at and after a slot to the end of another block.
         public void MoveTo(Block other, int from)
         {
             int moved = Count - from;
@@ -301,7 +307,7 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
     }
 }
 
-/// <summary>By UTF-16 code unit: the same on every machine and in every culture.</summary>
+/// <summary>Compares strings by UTF-16 code unit, which is independent of the machine and culture.</summary>
 internal readonly struct OrdinalOrder : IComparer<string>
 {
     public int Compare(string? x, string? y) => string.CompareOrdinal(x, y);

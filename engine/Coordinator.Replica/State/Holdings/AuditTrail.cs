@@ -2,42 +2,45 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>A holding that was ended against its holder's will.</summary>
+/// <summary>A record of a grant that was released by force.</summary>
 internal sealed record ForcedReleaseRecord
 {
     public required long EntryIndex { get; init; }
 
     public required long AtUs { get; init; }
 
-    /// <summary>The time of day; 0: nobody has noted it.</summary>
+    /// <summary>The wall-clock time, or 0 if none was recorded.</summary>
     public required long UnixMs { get; init; }
 
     public required HoldingKind Kind { get; init; }
 
     public required string Name { get; init; }
 
-    /// <summary>0: a lease.</summary>
+    /// <summary>The holder's session, or 0 for a lease.</summary>
     public required long SessionId { get; init; }
 
-    /// <summary>What that session has said of itself.</summary>
+    /// <summary>The metadata of the holder's session.</summary>
     public required string SessionMetadata { get; init; }
 
     public required long Token { get; init; }
 
     public required string Label { get; init; }
 
-    /// <summary>Who forced it.</summary>
+    /// <summary>The caller that forced the release.</summary>
     public required string Caller { get; init; }
 
     public required string Reason { get; init; }
 }
 
-/// <summary>The last forced releases, numbered from 1. Invariant: at most <paramref name="kept"/>, without a gap.</summary>
+/// <summary>
+/// The most recent forced releases, numbered consecutively from 1. At most <paramref name="kept"/> records are
+/// retained.
+/// </summary>
 internal sealed class AuditTrail(int kept)
 {
     private readonly Queue<ForcedReleaseRecord> _records = new();
 
-    /// <summary>Of the first that is kept.</summary>
+    /// <summary>The number of the oldest retained record.</summary>
     public long FirstNumber { get; private set; } = 1;
 
     public int Count => _records.Count;
@@ -55,6 +58,6 @@ internal sealed class AuditTrail(int kept)
         FirstNumber++;
     }
 
-    /// <summary>From a snapshot, before the records.</summary>
+    /// <summary>Sets the first number when a snapshot is loaded, before its records are restored.</summary>
     public void StartAt(long firstNumber) => FirstNumber = firstNumber;
 }

@@ -1,11 +1,14 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// One acquire: first it waits in the queue of each of its resources, then it holds what is left of them. Its id is the
-/// index of the acquire's entry. Invariants: it stands in all queues or in none (rule 20); it is in its session's waits
-/// or in its session's holdings. <see cref="DueItem.DueUs"/> is the end of a bounded wait, then of a maximum hold or of
-/// a lease.
+/// One acquire. It first waits in the queue of each of its resources, and then holds them until each is released. Its
+/// ID is the index of the acquire's entry.
 /// </summary>
+/// <remarks>
+/// A claim is either in all of its queues or in none (rule 20), and is in either its session's waits or its session's
+/// holdings. <see cref="DueItem.DueUs"/> is the end of a bounded wait, and after the grant, the end of the maximum hold
+/// time or lease.
+/// </remarks>
 internal sealed class Claim : DueItem
 {
     public Claim(long entryIndex, Session? session)
@@ -15,74 +18,95 @@ internal sealed class Claim : DueItem
         InSession = new LinkedListNode<Claim>(this);
     }
 
-    /// <summary>Null: a lease.</summary>
+    /// <summary>The session, or <see langword="null"/> for a lease.</summary>
     public Session? Session { get; }
 
-    /// <summary>Null: a session's.</summary>
+    /// <summary>The lease terms, or <see langword="null"/> for a session's claim.</summary>
     public LeaseTerms? Lease { get; set; }
 
-    /// <summary>0: the acquire had none.</summary>
+    /// <summary>The request ID of the acquire, or 0 if it had none.</summary>
     public long RequestId { get; init; }
 
-    /// <summary>The holder's own words; of a lease, its owner.</summary>
+    /// <summary>The holder's label. For a lease, the owner.</summary>
     public string Label { get; init; } = "";
 
     public string TraceId { get; init; } = "";
 
-    /// <summary>Of an election: what the leader publishes.</summary>
+    /// <summary>For an election, the value that the leader publishes.</summary>
     public string Value { get; set; } = "";
 
-    /// <summary>0: it may be held for ever.</summary>
+    /// <summary>The maximum hold time, or 0 for no limit.</summary>
     public long MaxHoldUs { get; init; }
 
-    /// <summary>For how long its resources are kept from everybody if its holder dies.</summary>
+    /// <summary>How long the resources stay unavailable if the holder dies.</summary>
     public long LockDelayUs { get; set; }
 
-    /// <summary>For how long after the grant nobody else gets its resources, whatever ends it but force. 0: it asks for none.</summary>
+    /// <summary>
+    /// The minimum time after the grant during which no other claim gets the resources, unless they are released by
+    /// force. A value of 0 means no minimum.
+    /// </summary>
     public long AtLeastUs { get; init; }
 
-    /// <summary>Its session holds the lock shared, until this is granted.</summary>
+    /// <summary>
+    /// Whether this claim upgrades a shared lock, which its session holds until the upgrade is granted.
+    /// </summary>
     public bool IsUpgrade { get; init; }
 
-    /// <summary>Of an upgrade: the acquire whose hold is to become exclusive; 0: the first one's.</summary>
+    /// <summary>For an upgrade, the request ID of the hold that becomes exclusive, or 0 for the first hold.</summary>
     public long UpgradedRequestId { get; init; }
 
-    /// <summary>The token of the shared holding that it replaced; 0: it replaced none.</summary>
+    /// <summary>The token of the shared grant that this upgrade replaced, or 0 if it replaced none.</summary>
     public long UpgradedFrom { get; set; }
 
-    /// <summary>Of an upgrade that was granted: what it replaced was upgradeable, and is so again if it is taken back.</summary>
+    /// <summary>
+    /// For a granted upgrade, whether the replaced grant was upgradeable. That mode is restored if the upgrade is
+    /// canceled.
+    /// </summary>
     public bool WasUpgradeable { get; set; }
 
-    /// <summary>Its session's other work does not wait for it: no part of a deadlock.</summary>
+    /// <summary>
+    /// Whether the session continues other work during this wait, in which case the wait cannot be part of a deadlock.
+    /// </summary>
     public bool IsConcurrent { get; init; }
 
-    /// <summary>Its session may hold it unused, and is asked to let go as soon as somebody else wants it.</summary>
+    /// <summary>
+    /// Whether the session can cache the lock while it is unused. The session is asked to release it as soon as another
+    /// session requests it.
+    /// </summary>
     public bool IsKept { get; set; }
 
-    /// <summary>In the order of the request; once granted, those that are still held.</summary>
+    /// <summary>The parts in request order. After the grant, only the parts that are still held.</summary>
     public List<ClaimPart> Parts { get; } = new(1);
 
     /// <summary>The reservation of a claim that waits for several resources, or null for any other claim.</summary>
     public Reservation? Reservation { get; set; }
 
-    /// <summary>Log time when it was queued; once granted, when it was granted.</summary>
+    /// <summary>The log time at which the claim was queued, or at which it was granted.</summary>
     public long SinceUs { get; set; }
 
-    /// <summary>The time of day when it was granted, for people; 0: it waits, or nobody has noted it.</summary>
+    /// <summary>
+    /// The wall-clock time of the grant for display, or 0 if the claim is waiting or no time was recorded.
+    /// </summary>
     public long GrantedUnixMs { get; set; }
 
-    /// <summary>The index of the entry that granted it; 0: it waits.</summary>
+    /// <summary>The index of the entry that granted the claim, or 0 while it is waiting.</summary>
     public long Token { get; set; }
 
     public bool IsHolding => Token != 0;
 
-    /// <summary>Whether it is meant by a token; 0 means any. Whoever never heard of an upgrade knows the token before.</summary>
+    /// <summary>
+    /// Returns whether a token refers to this claim. A token of 0 matches any claim. The token before an upgrade also
+    /// matches, because the client may have missed the upgrade's response.
+    /// </summary>
     public bool IsKnownBy(long token) => token == 0 || token == Token || (UpgradedFrom != 0 && token == UpgradedFrom);
 
-    /// <summary>Its place in the session's waits, then holdings.</summary>
+    /// <summary>The claim's node in the session's list of waits or holdings.</summary>
     public LinkedListNode<Claim> InSession { get; }
 }
 
-/// <param name="Nonce">Repeats of its acquire are known by this; null: it had none.</param>
-/// <param name="Owner">As it has renewed the lease last.</param>
+/// <summary>The terms of a lease.</summary>
+/// <param name="Nonce">
+/// The nonce that identifies retries of the acquire, or <see langword="null"/> if it had none.
+/// </param>
+/// <param name="Owner">The owner as of the last renewal.</param>
 internal sealed record LeaseTerms(long TtlUs, UInt128? Nonce, Principal Owner);

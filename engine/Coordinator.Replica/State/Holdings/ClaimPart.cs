@@ -6,11 +6,13 @@ internal enum HoldingMode : byte
     Shared,
     Permits,
 
-    /// <summary>Beside shared ones, but held by one claim at a time: nothing is in the way of its upgrade but readers.</summary>
+    /// <summary>
+    /// Compatible with shared holders, but held by only one claim at a time. Only readers can block its upgrade.
+    /// </summary>
     Upgradeable,
 }
 
-/// <summary>What a claim is to one resource: a place in its queue, then a holding.</summary>
+/// <summary>A claim's relationship to one resource, first as a waiter in its queue and then as a holder.</summary>
 internal sealed class ClaimPart
 {
     public ClaimPart(Claim claim, Resource resource, HoldingMode mode, int permits = 0)
@@ -28,36 +30,38 @@ internal sealed class ClaimPart
 
     public HoldingMode Mode { get; set; }
 
-    /// <summary>Of a semaphore; otherwise 0.</summary>
+    /// <summary>The number of permits for a semaphore, and otherwise 0.</summary>
     public int Permits { get; }
 
-    /// <summary>The lowest token held on the resource when this was granted (rule 18).</summary>
+    /// <summary>The lowest token that was held on the resource when this part was granted (rule 18).</summary>
     public long Floor { get; set; }
 
-    /// <summary>By which the session entered this holding again; null: none.</summary>
+    /// <summary>The session's additional reentrant holds, or <see langword="null"/> if there are none.</summary>
     public List<Reentry>? Reentries { get; set; }
 
-    /// <summary>The hold of the acquire itself is over: it is held for those alone that have entered it again.</summary>
+    /// <summary>Whether the original acquire's hold has ended, so that only reentrant holds keep the lock.</summary>
     public bool IsOwnOver { get; set; }
 
-    /// <summary>The acquire's own hold doesn't need it exclusive any more.</summary>
+    /// <summary>Whether the original acquire's hold no longer needs exclusive access.</summary>
     public bool IsOwnShared { get; set; }
 
-    /// <summary>How often the session holds it.</summary>
+    /// <summary>The number of holds that the session has.</summary>
     public int Holds => (IsOwnOver ? 0 : 1) + (Reentries?.Count ?? 0);
 
-    /// <summary>Of an exclusive holding: whether one of its holds still needs it to be that.</summary>
+    /// <summary>For an exclusive grant, whether any of its holds still needs exclusive access.</summary>
     public bool IsNeededExclusive => (!IsOwnOver && !IsOwnShared) || (Reentries?.Exists(reentry => !reentry.IsShared) ?? false);
 
-    /// <summary>Somebody has asked the holder to let go.</summary>
+    /// <summary>The pending request for the holder to release, if any.</summary>
     public AskedToRelease? Asked { get; set; }
 
-    /// <summary>In the resource's queue, then among its holders.</summary>
+    /// <summary>The part's node in the resource's queue or list of holders.</summary>
     public LinkedListNode<ClaimPart> Place { get; }
 
     /// <summary>Ends one of several holds.</summary>
-    /// <param name="acquireRequestId">0: the one that was entered last.</param>
-    /// <param name="prefersNameless">Without a name it is one without a name, if there is any: the others will be named.</param>
+    /// <param name="acquireRequestId">The request ID of the hold, or 0 for the most recent hold.</param>
+    /// <param name="prefersNameless">
+    /// Whether an ID of 0 prefers a hold that has no request ID, because the other holds will be released by their IDs.
+    /// </param>
     public void EndHold(long acquireRequestId, bool prefersNameless)
     {
         int reentry = FindReentry(acquireRequestId);
@@ -69,7 +73,7 @@ internal sealed class ClaimPart
             Reentries!.RemoveAt(reentry < 0 ? Reentries.Count - 1 : reentry);
     }
 
-    /// <summary>One of its holds needs it no longer exclusive.</summary>
+    /// <summary>Marks one hold as no longer needing exclusive access.</summary>
     public void ShareHold(long acquireRequestId)
     {
         int reentry = FindReentry(acquireRequestId);
@@ -82,15 +86,23 @@ internal sealed class ClaimPart
     public bool IsExclusiveFor(long acquireRequestId) =>
         FindReentry(acquireRequestId) is >= 0 and var reentry ? !Reentries![reentry].IsShared : !IsOwnOver && !IsOwnShared;
 
-    /// <summary>Below 0: none, or the acquire's own.</summary>
+    /// <summary>
+    /// Returns the index of a reentrant hold, or a negative value if the ID is unknown or belongs to the original
+    /// acquire.
+    /// </summary>
     private int FindReentry(long requestId) =>
         requestId == 0 || Reentries is null ? -1 : Reentries.FindIndex(reentry => reentry.RequestId == requestId);
 }
 
-/// <summary>One more hold of what the session holds already.</summary>
-/// <param name="RequestId">Of its acquire; 0: it had none.</param>
-/// <param name="IsShared">Whether it is content with a shared holding. Below feature level 9 nobody knows: false.</param>
-/// <param name="EndsUs">Log time. 0: of an earlier feature level or program, and ends with the acquire's own.</param>
+/// <summary>An additional hold on a lock that the session already holds.</summary>
+/// <param name="RequestId">The request ID of its acquire, or 0 if it had none.</param>
+/// <param name="IsShared">
+/// Whether shared access is sufficient. Always <see langword="false"/> below feature level 9, where it is not recorded.
+/// </param>
+/// <param name="EndsUs">
+/// The log time at which the hold ends. It is 0 for an earlier feature level or client, and the hold then ends with the
+/// original hold.
+/// </param>
 internal readonly record struct Reentry(long RequestId, bool IsShared, long EndsUs = 0);
 
 internal sealed record AskedToRelease(string Reason, long SinceUs);

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// What somebody had of one resource, from its grant to its end. Times are of the day, for people; 0: nobody has noted it. A value, not an
-/// object: one more costs its release a few stores.
+/// A record of a past grant on one resource. Its times are wall-clock times for display, and are 0 if none was
+/// recorded. It is a value type, so recording a release allocates nothing.
 /// </summary>
 internal readonly record struct EndedHolding
 {
@@ -14,14 +14,14 @@ internal readonly record struct EndedHolding
 
     public required HoldingEnd End { get; init; }
 
-    /// <summary>At its end: it may have been exclusive before.</summary>
+    /// <summary>Whether the grant was shared when it ended. It may have been exclusive earlier.</summary>
     public required bool IsShared { get; init; }
 
     public required int Permits { get; init; }
 
     public required string Name { get; init; }
 
-    /// <summary>0: it was a lease.</summary>
+    /// <summary>The holder's session, or 0 for a lease.</summary>
     public required long SessionId { get; init; }
 
     public required string SessionMetadata { get; init; }
@@ -34,10 +34,10 @@ internal readonly record struct EndedHolding
 
     public required long ToUnixMs { get; init; }
 
-    /// <summary>Who has forced it; otherwise empty.</summary>
+    /// <summary>The caller that forced the release, or an empty string.</summary>
     public required string EndedBy { get; init; }
 
-    /// <summary>Of its texts.</summary>
+    /// <summary>The total length of the record's strings.</summary>
     public int Length => Name.Length + SessionMetadata.Length + Label.Length + EndedBy.Length;
 
     public ulong Hash()

@@ -2,16 +2,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// The last holdings that have ended, for people who ask who had a lock. Those that lasted for a second are kept apart: thousands of short
-/// ones take their place from nobody but each other. Invariant: numbers rise, in each list and over both.
-/// </summary>
+/// <summary>The history of recently ended grants, which shows who held a lock.</summary>
+/// <remarks>
+/// Grants that lasted at least a second are stored separately, so that many short grants do not evict them. Record
+/// numbers increase within each list and are unique across both.
+/// </remarks>
 internal sealed class EndedHoldings
 {
-    /// <summary>So many that lasted for a second at least, or a few more.</summary>
+    /// <summary>The approximate number of retained grants that lasted at least a second.</summary>
     public const int LongKept = 20_000;
 
-    /// <summary>So many shorter ones, or a few more.</summary>
+    /// <summary>The approximate number of retained shorter grants.</summary>
     public const int ShortKept = 5_000;
 
     private const long LongUs = 1_000_000;
@@ -20,7 +21,7 @@ internal sealed class EndedHoldings
 
     public EndedList Short { get; } = new(ShortKept);
 
-    /// <summary>Of the next one that ends.</summary>
+    /// <summary>The number of the next record.</summary>
     public long NextNumber { get; set; } = 1;
 
     public void Add(ClaimPart part, HoldingEnd end, string endedBy, in ApplyContext context) =>
@@ -48,7 +49,7 @@ internal sealed class EndedHoldings
         });
     }
 
-    /// <summary>What another group had, before anything else.</summary>
+    /// <summary>Copies the records of another history into this one, which must be empty.</summary>
     public void Take(EndedHoldings other)
     {
         NextNumber = other.NextNumber;
@@ -58,7 +59,7 @@ internal sealed class EndedHoldings
             Short.Add(ended);
     }
 
-    /// <summary>The last that ended first, before the number; 0: all.</summary>
+    /// <summary>Returns the records before a number, newest first. A number of 0 returns all records.</summary>
     public IEnumerable<EndedHolding> Before(long number)
     {
         using IEnumerator<EndedHolding> longs = Long.NewestFirst().GetEnumerator();

@@ -1,12 +1,15 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// Ended holdings in blocks, the oldest first; the oldest block goes as a whole. Invariant: what was added is never changed, so a snapshot
-/// that is written later shares it; and blocks begin at the same holdings on every replica, whether it has read a snapshot or not.
-/// </summary>
+/// <summary>Stores ended grants in blocks, oldest first, and evicts the oldest block as a whole.</summary>
+/// <remarks>
+/// Added records are never modified, so a snapshot that is written later can share them. Block boundaries are the same
+/// on every replica, whether or not it was loaded from a snapshot.
+/// </remarks>
 internal sealed class EndedList(int kept) : ILargeList
 {
-    /// <summary>Characters of names and labels: past it there are fewer.</summary>
+    /// <summary>
+    /// The maximum total number of characters in names and labels. Above it, fewer records are retained.
+    /// </summary>
     public const long LengthMax = 4 * 1024 * 1024;
 
     public const int BlockSize = 256;
@@ -17,7 +20,9 @@ internal sealed class EndedList(int kept) : ILargeList
 
     public int Count { get; private set; }
 
-    /// <summary>Over all that are kept. What came since it was last asked for is looked at then, so that a release costs nothing of it.</summary>
+    /// <summary>
+    /// The hash of all retained records. New records are hashed on demand, so a release does not pay for hashing.
+    /// </summary>
     public ulong Hash
     {
         get
@@ -66,7 +71,7 @@ internal sealed class EndedList(int kept) : ILargeList
         private ulong _hash;
         private int _hashed;
 
-        /// <summary>Grows: most groups have few.</summary>
+        /// <summary>The records. The array starts small and grows, because most groups have few records.</summary>
         public EndedHolding[] Items { get; private set; } = new EndedHolding[4];
 
         public int Count { get; private set; }
@@ -77,7 +82,7 @@ internal sealed class EndedList(int kept) : ILargeList
         {
             if (Count == Items.Length)
             {
-                // Not in its place: a snapshot may have the old one.
+                // Allocate a new array, because a snapshot may still reference the old one.
                 var larger = new EndedHolding[Items.Length * 4];
                 Items.CopyTo(larger, 0);
                 Items = larger;

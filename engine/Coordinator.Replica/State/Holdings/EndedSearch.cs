@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Finds who had something, at some time or under some name. There are few enough to look at all of them.</summary>
+/// <summary>Finds past holders by time or name. The history is small enough for a full scan.</summary>
 internal static class EndedSearch
 {
-    /// <summary>Of those who hold it now; a semaphore may have a million.</summary>
+    /// <summary>The maximum number of current holders in a response. A semaphore can have a million.</summary>
     private const int HeldMax = 100;
 
     public static QueryAnswer Answer(HoldingTable holdings, ListPastHoldings list, QueryAnswer answer)
@@ -31,7 +31,9 @@ internal static class EndedSearch
         (!list.HasKind || ended.Kind == list.Kind)
         && (list.Name.Length > 0 ? ended.Name == list.Name : ended.Name.StartsWith(list.Prefix, StringComparison.Ordinal));
 
-    /// <summary>Within the times that were asked for, whichever of its ends a clock that was set back shows first.</summary>
+    /// <summary>
+    /// Returns whether a grant overlaps the requested period. Its start can be after its end if the clock was set back.
+    /// </summary>
     private static bool WasThere(PastHolding one, ListPastHoldings list)
     {
         long toMs = one.ToUnixMs == 0 && one.Number == 0 ? long.MaxValue : one.ToUnixMs;

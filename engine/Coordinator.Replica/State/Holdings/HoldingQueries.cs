@@ -2,20 +2,24 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Answers to queries about holdings: who holds, who waits, since when, and why.</summary>
+/// <summary>Serves queries about the holders and waiters of resources.</summary>
 internal static class HoldingQueries
 {
     /// <summary>
-    /// Most bytes of holders and waiters in one answer, which has to fit a frame. A semaphore may have a million holders.
+    /// The maximum size of the holders and waiters in one response, which must fit in a frame. A semaphore can have a
+    /// million holders.
     /// </summary>
     public const int BytesMax = 7 * 1024 * 1024;
 
-    /// <summary>What the tag and the length of a holder or a waiter take at the most.</summary>
+    /// <summary>The maximum size of the tag and length prefix of a holder or waiter.</summary>
     private const int ItemOverhead = 4;
 
-    /// <param name="upTo">Of the waiters only those up to this one, which is always told.</param>
-    /// <param name="bytesMax">The first holders and waiters are told, as many as fit, and of the others how many there are.</param>
-    /// <param name="asked">Says whose holdings are told even if others are left out; null: nobody's.</param>
+    /// <summary>Describes a resource.</summary>
+    /// <param name="upTo">The last waiter to include. This waiter is always included.</param>
+    /// <param name="bytesMax">The size limit. Holders and waiters beyond it are only counted.</param>
+    /// <param name="asked">
+    /// Identifies a session whose grants are included even if others are omitted, or <see langword="null"/> for none.
+    /// </param>
     public static LockInfo Describe(Resource resource, long nowUs, Claim? upTo = null, int bytesMax = BytesMax, GetLock? asked = null)
     {
         var info = new LockInfo
@@ -25,13 +29,14 @@ internal static class HoldingQueries
             Limit = resource.Limit,
             DelayUs = resource.Delay is { } delay ? Math.Max(0, delay.DueUs - nowUs) : 0,
         };
-        // Of waiters there are a thousand at the most: the holders have what these leave.
+        // There are at most a thousand waiters, so add them first and give the remaining space to the holders.
         int waiters = AddWaiters(info, resource, nowUs, upTo, bytesMax / 2);
         AddHolders(info, resource, nowUs, bytesMax - waiters, asked ?? new GetLock());
         return info;
     }
 
-    /// <returns>The bytes that were added.</returns>
+    /// <summary>Adds the waiters.</summary>
+    /// <returns>The number of bytes added.</returns>
     private static int AddWaiters(LockInfo info, Resource resource, long nowUs, Claim? upTo, int bytesMax)
     {
         int bytes = 0;
@@ -78,7 +83,9 @@ internal static class HoldingQueries
         bool IsOwn(ClaimPart part) => asked.SessionId != 0 && part.Claim.Session?.Id == asked.SessionId;
     }
 
-    /// <summary>Null: no such request waits.</summary>
+    /// <summary>
+    /// Returns the waiting claim for a request, or <see langword="null"/> if the request is not waiting.
+    /// </summary>
     public static Claim? FindWait(CoordinationState state, GetWait wait)
     {
         Session? session = state.Sessions.Find(wait.SessionId);
@@ -121,7 +128,9 @@ internal static class HoldingQueries
         EndedBy = ended.EndedBy,
     };
 
-    /// <summary>In an order of its own: the list's is not part of the state.</summary>
+    /// <summary>
+    /// Returns a session's grants in sorted order, because the order of the list is not part of the replicated state.
+    /// </summary>
     public static List<SessionHolding> HeldBy(Session session)
     {
         var held = new List<SessionHolding>();
@@ -147,7 +156,7 @@ internal static class HoldingQueries
         return held;
     }
 
-    /// <summary>In the order in which it was asked for.</summary>
+    /// <summary>Returns a session's waits in request order.</summary>
     public static IEnumerable<SessionWait> WaitsOf(Session session, long nowUs) => session.Waits.OrderBy(claim => claim.Id).SelectMany(
         claim => claim.Parts.Select(part => new SessionWait
         {
@@ -204,7 +213,7 @@ internal static class HoldingQueries
         Value = part.Claim.Value,
     };
 
-    /// <summary>What is due goes on until an entry has ended it.</summary>
+    /// <summary>Returns the remaining time, which is 0 for an overdue item that no entry has ended yet.</summary>
     private static long RemainingUs(long dueUs, long nowUs) =>
         dueUs == long.MaxValue ? CommandRules.UnboundedWait : Math.Max(0, dueUs - nowUs);
 }

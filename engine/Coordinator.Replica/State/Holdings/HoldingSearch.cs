@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Finds what is held or waited for, whatever its kind. Invariant: an answer costs a bounded number of looks, however much there is
-/// and however little is found, as the replica does nothing else meanwhile.
+/// Finds held or awaited resources of any kind. A query examines a bounded number of items regardless of the state's
+/// size or the number of matches, because it blocks the replica.
 /// </summary>
 internal static class HoldingSearch
 {
@@ -62,7 +62,9 @@ internal static class HoldingSearch
 
     private static bool Has(string words, string text) => words.Contains(text, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>One after the other by name, then by kind: each kind has a name space of its own.</summary>
+    /// <summary>
+    /// Merges the resources of all kinds, ordered by name and then by kind. Each kind has its own namespace.
+    /// </summary>
     private struct ByName
     {
         private readonly SortedBlocks<string, Resource, OrdinalOrder>.Cursor[] _next;

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Taking a place: at once, or in line.</summary>
+/// <summary>Handles acquires, which are either granted immediately or queued.</summary>
 internal sealed partial class HoldingTable
 {
     public OperationResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
@@ -13,13 +13,13 @@ internal sealed partial class HoldingTable
         for (int i = 0; i < claim.Parts.Count; i++)
         {
             ClaimPart part = claim.Parts[i];
-            // Several holdings of one semaphore are several permits; of a lock there is one for each session.
+            // A session can have several grants of a semaphore, but only one grant of a lock.
             if (part.Mode != HoldingMode.Permits && !claim.IsUpgrade && OwnClaimTo(part, acquire, requestId, context) is { } own)
                 return own;
             if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
                 return OperationResult.Refused(ErrorCode.LimitMismatch);
         }
-        // An upgrade takes the place of its holding.
+        // An upgrade replaces the shared grant, so it does not count as another one.
         bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
             return OperationResult.Refused(ErrorCode.TooManyHoldings);
@@ -29,7 +29,7 @@ internal sealed partial class HoldingTable
             AskForKept(claim, context);
         if (!isFree && LineRefusal(claim, acquire, context) is { } refused)
             return refused;
-        // What it leaves behind ends by time alone, and not with its session.
+        // A minimum hold time leaves a delay that outlives the session, so the number of such delays is limited.
         if (claim.AtLeastUs > 0 && KeptOutCount >= KeptOutMax)
             return OperationResult.Refused(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
@@ -71,7 +71,7 @@ internal sealed partial class HoldingTable
         return claim;
     }
 
-    // A resource that nobody wanted so far is remembered once it is certain that somebody does.
+    // A new resource is added to the table only after the acquire is known to succeed or wait.
     private ClaimPart MakePart(Claim claim, HoldingKind kind, string name, bool isShared, int permits) => new(
         claim,
         Find(kind, name) ?? new Resource(kind, name),
@@ -88,7 +88,10 @@ internal sealed partial class HoldingTable
             resource.Limit = limit;
     }
 
-    /// <summary>What the session's own claim to the lock says about another one; null: it has none.</summary>
+    /// <summary>
+    /// Returns the result for a session that already holds or waits for the lock, or <see langword="null"/> if it does
+    /// neither.
+    /// </summary>
     private OperationResult? OwnClaimTo(ClaimPart part, AcquireLock acquire, long requestId, in ApplyContext context)
     {
         if (part.Claim.Session!.FirstHoldingOf(part.Resource) is { } held)
@@ -96,8 +99,8 @@ internal sealed partial class HoldingTable
             bool isEnough = held.Mode == HoldingMode.Exclusive || part.Mode == HoldingMode.Shared;
             return acquire.Reentrant && isEnough ? Reenter(held, acquire, requestId, context) : AlreadyHeld(held);
         }
-        // A second place in the queue could only ever be granted to a session that has just released the lock: refused,
-        // like a second holding. A repeat of the waiting request itself has been recognised by its id before.
+        // Reject a second wait like a second grant, because it could be granted only after the session itself released
+        // the lock. A retry of the waiting request was already recognized by its ID.
         return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Refused(ErrorCode.LockAlreadyHeld) : null;
     }
 
@@ -106,12 +109,12 @@ internal sealed partial class HoldingTable
         if (held.Holds >= settings.ReentriesPerHolding)
             return OperationResult.Refused(ErrorCode.TooManyReentries);
         bool isApart = context.Level >= FeatureLevels.HoldsApart;
-        // Clients of earlier programs count on the first one's end, and would outlast their own.
+        // Earlier clients assume that all holds end with the first one, so they must not get an end time of their own.
         long endsUs = context.Level >= FeatureLevels.HoldTimesApart && acquire.OwnEnd ? EndOfHold(acquire.MaxHoldUs, context.LogTimeUs) : 0;
         (held.Reentries ??= []).Add(new Reentry(requestId, isApart && acquire.Shared, endsUs));
         SetEnd(held.Claim);
         size.Count(held.Claim);
-        // Of a holder that dies nobody knows for which of its holds.
+        // If the holder dies, it is unknown which hold was active, so use the longest delay.
         if (isApart)
             held.Claim.LockDelayUs = Math.Max(held.Claim.LockDelayUs, acquire.LockDelayUs);
         return Entered(held, requestId);
@@ -120,8 +123,8 @@ internal sealed partial class HoldingTable
     private static OperationResult Entered(ClaimPart held, long requestId) =>
         AsItIs(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
 
-    /// <summary>With what is told of an entering but not kept.</summary>
-    /// <param name="entered">Null: it is over.</param>
+    /// <summary>Adds the fields that are reported for a reentrant acquire but are not stored.</summary>
+    /// <param name="entered">The reentered part, or <see langword="null"/> if the hold has ended.</param>
     public static OperationResult AsItIs(OperationResult result, ClaimPart? entered, long requestId) => result with
     {
         HasOwnEnd = entered?.Reentries?.Find(reentry => reentry.RequestId == requestId) is { EndsUs: not 0 },
@@ -152,10 +155,11 @@ internal sealed partial class HoldingTable
         ? part.Resource.HasRoomFor(part)
         : part.Resource.Delay is null;
 
-    /// <summary>Why the claim may not stand in line; null: it may.</summary>
+    /// <summary>Returns the reason why a claim cannot be queued, or <see langword="null"/> if it can.</summary>
     private OperationResult? LineRefusal(Claim claim, AcquireLock acquire, in ApplyContext context)
     {
-        // Nobody waits for a run: who keeps the lock has been asked for it, and the next try gets it.
+        // A job run never waits. A session that caches the lock has been asked to release it, so the next attempt
+        // succeeds.
         if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsKept(claim, context)))
             return NotGranted;
         foreach (ClaimPart part in claim.Parts)
@@ -174,13 +178,13 @@ internal sealed partial class HoldingTable
             return OperationResult.Refused(ErrorCode.LockNotHeld);
         if (held.Mode == HoldingMode.Exclusive)
             return AlreadyHeld(held);
-        // Whoever has the right to upgrade and a reader that does so without it would wait for each other to leave.
+        // The upgradeable holder and another reader that upgrades would each wait for the other to release.
         return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
             ? OperationResult.Refused(ErrorCode.UpgradeInProgress)
             : null;
     }
 
-    // The shared holding becomes the exclusive one: a new token (rule 18), entered as often.
+    // Replaces the shared grant with the exclusive one, which has a new token (rule 18) and the same number of holds.
     private void ReplaceUpgraded(Claim upgrade, in ApplyContext context)
     {
         ClaimPart part = upgrade.Parts[0];
@@ -198,7 +202,10 @@ internal sealed partial class HoldingTable
         TakeOut(shared);
     }
 
-    /// <summary>The hold that is upgraded becomes the upgrade's own. The others need no more than they had.</summary>
+    /// <summary>
+    /// Moves the shared grant's holds to the upgrade. The upgraded hold becomes the upgrade's own hold, and the others
+    /// stay shared.
+    /// </summary>
     private static void TakeOver(ClaimPart shared, ClaimPart upgraded, in ApplyContext context)
     {
         Claim before = shared.Claim;

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>What only a leader does with an election: it publishes, and it names its successor.</summary>
+/// <summary>
+/// Handles the operations of an election's leader, which can publish a value and hand over to a successor.
+/// </summary>
 internal sealed partial class HoldingTable
 {
     public OperationResult Proclaim(Session session, Proclaim proclaim)
@@ -15,7 +17,10 @@ internal sealed partial class HoldingTable
         return OperationResult.Done(held.Claim.Token);
     }
 
-    /// <summary>The leader resigns, and the candidate is granted by the same entry, whatever its place in line.</summary>
+    /// <summary>
+    /// Resigns the leader and grants leadership to the chosen candidate in the same entry, regardless of its queue
+    /// position.
+    /// </summary>
     public OperationResult HandOver(Session session, HandOver handOver, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Election, handOver.Name, handOver.Token) is not { } held)

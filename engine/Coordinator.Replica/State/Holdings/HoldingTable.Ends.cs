@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>How holdings end, and what a holder's death leaves behind.</summary>
+/// <summary>Ends grants and applies the lock delays that follow a holder's death.</summary>
 internal sealed partial class HoldingTable
 {
-    /// <summary>What the session's owner may no longer hold, or wait for.</summary>
+    /// <summary>Ends the grants and waits that the session's owner is no longer allowed to have.</summary>
     public void EndForbidden(Session session, AccessControl access, in ApplyContext context)
     {
         for (LinkedListNode<Claim>? wait = session.Waits.First; wait is not null;)
@@ -51,8 +51,11 @@ internal sealed partial class HoldingTable
             EndPart(claim.Parts[0], end, context);
     }
 
-    /// <param name="isFreeAtOnce">Also if it was to be held for longer: it was taken by force, or nobody has had it.</param>
-    /// <param name="endedBy">Who has forced it.</param>
+    /// <summary>Ends the grant of one resource.</summary>
+    /// <param name="isFreeAtOnce">
+    /// Whether to ignore the minimum hold time, because the release is forced or the client never received the grant.
+    /// </param>
+    /// <param name="endedBy">The caller that forced the release.</param>
     private void EndPart(ClaimPart part, HoldingEnd end, in ApplyContext context, bool isFreeAtOnce = false, string endedBy = "")
     {
         Claim claim = part.Claim;
@@ -62,12 +65,12 @@ internal sealed partial class HoldingTable
         TakeOut(part);
         if (!isFreeAtOnce)
             KeepForLeastHold(part, context);
-        // It was shared before its time was over.
+        // The lock was downgraded before its minimum hold time ended, which left a delay.
         else if (IsBeforeLeastEnd(claim, context) && part.Resource.Delay is { } delay)
             EndDelay(delay);
         Touch(part.Resource);
         NoteElection(part.Resource);
-        // Who waits to upgrade has nothing left to upgrade, and no claim to the head of the queue.
+        // A pending upgrade has nothing left to upgrade, so it loses its place at the head of the queue.
         if (part.Mode is HoldingMode.Shared or HoldingMode.Upgradeable
             && part.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, claim.Session))
@@ -76,7 +79,9 @@ internal sealed partial class HoldingTable
         }
     }
 
-    /// <summary>Nobody else gets what was to be held for longer, though its holder needs it no more, or not alone.</summary>
+    /// <summary>
+    /// Blocks other claims until the minimum hold time ends, after the holder has released or downgraded the lock.
+    /// </summary>
     private void KeepForLeastHold(ClaimPart part, in ApplyContext context)
     {
         if (IsBeforeLeastEnd(part.Claim, context))

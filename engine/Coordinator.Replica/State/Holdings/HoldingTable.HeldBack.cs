@@ -3,14 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// After a restore nobody is granted anything until all who held something in the group before must have noticed that it
-/// is gone (rule 19). Who waits keeps its place; who doesn't is told why.
+/// Implements the grace period after a restore. Nothing is granted until all former holders must have detected their
+/// loss (rule 19). Waiting requests keep their places, and requests that do not wait get a specific error.
 /// </summary>
 internal sealed partial class HoldingTable
 {
     private HeldBack? _heldBack;
 
-    /// <summary>Log time; 0: grants are given.</summary>
+    /// <summary>The log time at which the grace period ends, or 0 if there is none.</summary>
     public long HeldBackUntilUs => _heldBack?.DueUs ?? 0;
 
     private OperationResult NotGranted =>
@@ -22,7 +22,9 @@ internal sealed partial class HoldingTable
         due.Add(_heldBack);
     }
 
-    /// <summary>Before its time. That of jobs, which begin a while after it, comes sooner too.</summary>
+    /// <summary>
+    /// Ends the grace period early. Jobs, which resume some time after the grace period, also resume earlier.
+    /// </summary>
     public OperationResult EndHoldBack(in ApplyContext context)
     {
         if (_heldBack is not null)
@@ -45,5 +47,7 @@ internal sealed partial class HoldingTable
     }
 }
 
-/// <summary>Whatever else ends at the same time, which of them goes first changes nothing.</summary>
+/// <summary>
+/// The deadline of the grace period. Its order relative to other items with the same deadline does not matter.
+/// </summary>
 internal sealed class HeldBack() : DueItem(id: 0);

@@ -1,15 +1,17 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Maximum holds. A session that holds a name several times holds it as long as the longest of its holds lasts. Below feature level 10 all
-/// of them end with the first one.
+/// Implements maximum hold times. A session with several holds on one name keeps the lock until the last hold ends.
+/// Below feature level 10, all holds end with the first one.
 /// </summary>
 internal sealed partial class HoldingTable
 {
     private static long EndOfHold(long maxHoldUs, long sinceUs) =>
         maxHoldUs > 0 ? ApplyContext.After(sinceUs, maxHoldUs) : long.MaxValue;
 
-    /// <summary>Log time at which the time of that acquire's hold is over, however long others of the session last.</summary>
+    /// <summary>
+    /// Returns the log time at which one acquire's hold ends, regardless of the session's other holds.
+    /// </summary>
     public static long EndOfHold(ClaimPart part, long acquireRequestId) =>
         part.Reentries?.Find(reentry => reentry.RequestId == acquireRequestId) is { EndsUs: not 0 } entered ? entered.EndsUs : EndOfOwn(part.Claim);
 
@@ -32,7 +34,7 @@ internal sealed partial class HoldingTable
         return first;
     }
 
-    /// <summary>One of its holds has begun, or has ended.</summary>
+    /// <summary>Updates a claim's deadline after one of its holds began or ended.</summary>
     private void SetEnd(Claim claim)
     {
         long endUs = EndOf(claim);
@@ -45,7 +47,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// After one of the holds has ended: whether it was the last. The others may have had their time, and lasted for its sake alone.
+    /// Returns whether no live hold remains after one hold ended. The other holds may have expired already and been
+    /// kept only because of that hold.
     /// </summary>
     private bool IsLeftByAll(ClaimPart part, in ApplyContext context)
     {

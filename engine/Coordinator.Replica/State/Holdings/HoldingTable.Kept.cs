@@ -2,13 +2,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// Locks that a session may keep while nobody uses them there. Whoever else wants one has it asked back, and a try waits
-/// for the answer, for a moment: it is refused only if the lock is in use, or its holder silent.
-/// </summary>
+/// <summary>Implements cached locks, which a session can keep while it does not use them.</summary>
+/// <remarks>
+/// Another session's acquire asks the holder to release the lock, and a try-acquire waits briefly for that. The
+/// try-acquire fails only if the lock is in use or its holder is unresponsive.
+/// </remarks>
 internal sealed partial class HoldingTable
 {
-    /// <summary>Log time. An answer takes one message to the holder and one back.</summary>
+    /// <summary>
+    /// How long a try-acquire waits for a cached lock, in log time. It allows for one round trip to the holder.
+    /// </summary>
     private const long KeptAnswerUs = 500_000;
 
     private static bool CanBeKept(AcquireLock acquire) => acquire is
@@ -25,7 +28,10 @@ internal sealed partial class HoldingTable
         }
     }
 
-    /// <summary>Whether nothing is in the claim's way but kept locks that were just asked for; then its try ends with that time.</summary>
+    /// <summary>
+    /// Returns whether a claim is blocked only by cached locks whose release was just requested. If so, the claim waits
+    /// until that request times out.
+    /// </summary>
     private bool AwaitsKept(Claim claim, in ApplyContext context)
     {
         if (_heldBack is not null)

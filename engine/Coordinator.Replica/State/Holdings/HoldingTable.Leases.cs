@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Leases: holdings with a TTL of their own. A lease's id is its token; nobody stands in line for one.</summary>
+/// <summary>
+/// Implements leases, which are grants with their own TTL instead of a session. A lease's ID is its fencing token.
+/// Requests for a lease never queue.
+/// </summary>
 internal sealed partial class HoldingTable
 {
     private readonly SortedBlocks<UInt128, Claim, UInt128Order> _leasesByNonce = new();
@@ -12,13 +15,16 @@ internal sealed partial class HoldingTable
 
     public bool KnowsLeaseNonce(UInt128 nonce) => _leasesByNonce.TryGet(nonce, out _);
 
-    /// <summary>The live lease that was acquired with the same nonce; null: there is none, or no nonce.</summary>
+    /// <summary>
+    /// Returns the live lease that was acquired with the same nonce, or <see langword="null"/> if there is none or the
+    /// request has no nonce.
+    /// </summary>
     public Claim? FindRepeated(AcquireLease acquire) =>
         NonceOf(acquire) is { } nonce && _leasesByNonce.TryGet(nonce, out Claim? live) ? live : null;
 
     /// <summary>
-    /// A new lease, or with the nonce of a live one that one again, renewed: its owner counts the TTL from when it sent
-    /// this request, not the first.
+    /// Acquires a lease. A retry with the nonce of a live lease renews and returns that lease, because the owner counts
+    /// the TTL from when it sent this attempt.
     /// </summary>
     public ApplyResult AcquireLease(AcquireLease acquire, Principal owner, in ApplyContext context)
     {
@@ -61,7 +67,7 @@ internal sealed partial class HoldingTable
         return new OperationResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
     }
 
-    /// <summary>Extends those that live, as sessions are.</summary>
+    /// <summary>Extends the live leases in a keep-alive batch, in the same way as sessions.</summary>
     public void KeepLeasesAlive(KeepAlive keepAlive)
     {
         foreach (RenewLease renewed in keepAlive.Leases)
@@ -74,10 +80,10 @@ internal sealed partial class HoldingTable
         }
     }
 
-    /// <summary>The latest log time as of which a live lease was renewed; 0: there is none.</summary>
+    /// <summary>Returns the latest log time at which a live lease was renewed, or 0 if there is none.</summary>
     public long LastRenewedUs() => due.Items.OfType<Claim>().Max(claim => claim.DueUs - claim.Lease?.TtlUs) ?? 0;
 
-    /// <summary>Of a lease that lives: what its renewal would have told.</summary>
+    /// <summary>Returns the result that an individual renewal of a live lease would have had.</summary>
     public CommandResult ResultOfKeptAlive(RenewLease renew) => Told(FindLease(renew.Name, renew.LeaseId)!, Outcome.Done).Result;
 
     public Claim? FindLease(string name, long leaseId) =>
@@ -92,7 +98,7 @@ internal sealed partial class HoldingTable
         quotas.Count(lease, -1);
         lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
         quotas.Count(lease, 1);
-        // An entry without a stamp may have kept it alive as of a later time.
+        // A keep-alive entry without a timestamp may already have extended the lease further.
         due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
         return Told(lease, outcome);
     }

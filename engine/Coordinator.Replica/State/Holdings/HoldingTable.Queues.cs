@@ -1,6 +1,6 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>The queues: who waits for a resource, and who is granted it next.</summary>
+/// <summary>Manages the wait queues and decides which waiter is granted next.</summary>
 internal sealed partial class HoldingTable
 {
     // Waiters that might be able to pass a reservation in the current entry, oldest first. Empty between entries.
@@ -82,7 +82,7 @@ internal sealed partial class HoldingTable
             due.Add(reservation);
     }
 
-    // First in line everywhere, and room everywhere (rule 20).
+    // A claim can be granted if it is first in all of its queues and every resource has room (rule 20).
     private bool CanBeGranted(Claim claim)
     {
         if (_heldBack is not null)

@@ -2,13 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Letting go: released, cancelled, downgraded, forced, asked for.</summary>
+/// <summary>Handles releases, cancellations, downgrades, forced releases and release requests.</summary>
 internal sealed partial class HoldingTable
 {
-    /// <summary>
-    /// Whether the session's table takes one more result. A client whose table is full could otherwise never let go of what it holds. So what
-    /// gives back has a count of its own, and beyond that passes exactly if it ends something, which is as often as something is held.
-    /// </summary>
+    /// <summary>Returns whether a session's request table can store another result.</summary>
+    /// <remarks>
+    /// A client with a full table must still be able to release its grants. Releases and downgrades therefore have a
+    /// separate count. Beyond that limit, they are accepted only if they end something, which is bounded by the number
+    /// of holds.
+    /// </remarks>
     public bool HasRoomFor(Command command, Fingerprint fingerprint, Session session, in ApplyContext context)
     {
         if (context.Level < FeatureLevels.ReleasesAlwaysPass || !fingerprint.GivesBack)
@@ -73,7 +75,7 @@ internal sealed partial class HoldingTable
         return OperationResult.Done(held.Claim.Token);
     }
 
-    /// <summary>Who waits to upgrade a hold that is over has nothing left to upgrade.</summary>
+    /// <summary>Ends a waiting upgrade whose hold has ended, because there is nothing left to upgrade.</summary>
     private void EndUpgradeOf(ClaimPart held, long acquireRequestId, in ApplyContext context)
     {
         if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
@@ -83,12 +85,15 @@ internal sealed partial class HoldingTable
         }
     }
 
-    /// <summary>A hold of several is over, or needs less: others of the session may have been told that it is exclusive.</summary>
+    /// <summary>
+    /// Downgrades a lock after one of its holds ended or was downgraded, unless another hold of the session still needs
+    /// exclusive access.
+    /// </summary>
     private void ShareUnlessNeeded(ClaimPart held, in ApplyContext context)
     {
         if (context.Level < FeatureLevels.HoldsApart || held.Resource.Kind != HoldingKind.Lock)
             return;
-        // The right to upgrade is the first one's alone.
+        // Only the original hold has the right to upgrade.
         bool hasLostRight = held is { Mode: HoldingMode.Upgradeable, IsOwnOver: true };
         if (hasLostRight)
             held.Resource.Upgradeable = null;
@@ -96,7 +101,7 @@ internal sealed partial class HoldingTable
             MakeShared(held, context);
     }
 
-    /// <summary>As it was before its upgrade, if it has had one.</summary>
+    /// <summary>Makes a lock shared, or upgradeable if that was its mode before an upgrade.</summary>
     private void MakeShared(ClaimPart held, in ApplyContext context)
     {
         bool isUpgradeable = held.Claim.WasUpgradeable && !held.IsOwnOver;
@@ -108,17 +113,18 @@ internal sealed partial class HoldingTable
         Touch(held.Resource);
     }
 
-    /// <summary>
-    /// Ends the wait of an acquire, or tells of its grant (rule 16). What it did is kept as the acquire's own result: so
-    /// a repeat gets the same answer without a result of its own, and a session with a full table can still cancel.
-    /// </summary>
+    /// <summary>Cancels a waiting acquire, or reports that it was already granted (rule 16).</summary>
+    /// <remarks>
+    /// The outcome is stored as the acquire's result. A retried cancellation therefore gets the same result without a
+    /// slot of its own, and a session with a full request table can still cancel.
+    /// </remarks>
     public OperationResult Cancel(Session session, CancelWait cancel, in ApplyContext context)
     {
         bool byRequest = cancel.TargetCase == CancelWait.TargetOneofCase.RequestId;
         Claim? claim = byRequest
             ? session.FindClaimByRequest(cancel.RequestId)
             : session.FindClaimByEntry(cancel.EntryIndex);
-        // Where its own hold is over, others have entered it again.
+        // If the claim's own hold has ended, only other reentrant holds keep it alive.
         if (claim is null || claim.Parts.TrueForAll(part => part.IsOwnOver))
             return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
         if (!claim.IsHolding)
@@ -131,7 +137,7 @@ internal sealed partial class HoldingTable
         OperationResult givenBack = OperationResult.Cancelled(claim.Token);
         if (context.Level >= FeatureLevels.HoldsApart)
             givenBack = givenBack with { Holds = GiveBack(claim, context) };
-        // Of an upgrade only what it added: its caller, told that it is cancelled, holds the lock shared as before.
+        // Undo only the upgrade. The caller is informed that it was canceled, and still holds the shared lock.
         else if (claim.IsUpgrade)
             MakeShared(claim.Parts[0], context);
         else
@@ -140,15 +146,17 @@ internal sealed partial class HoldingTable
         return givenBack;
     }
 
-    /// <summary>As it was told at the grant: of several, one may have been taken away since.</summary>
+    /// <summary>
+    /// Returns the result as of the grant, because one of the claim's resources may have been taken away since.
+    /// </summary>
     private static OperationResult GrantedThen(Claim claim, in ApplyContext context) =>
         context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out StoredRequest stored)
         && stored.Result.Outcome == Outcome.Granted
             ? stored.Result with { IsKept = claim.IsKept }
             : Granted(claim);
 
-    /// <summary>Takes back what the acquire itself was granted, and leaves what the session has entered again.</summary>
-    /// <returns>How often the first is still held by others.</returns>
+    /// <summary>Releases the acquire's own holds and keeps the session's other reentrant holds.</summary>
+    /// <returns>The number of holds that remain on the first resource.</returns>
     private int GiveBack(Claim claim, in ApplyContext context)
     {
         if (claim.IsUpgrade)
@@ -173,7 +181,7 @@ internal sealed partial class HoldingTable
         return first.Holds;
     }
 
-    /// <summary>Ends holdings against their holders' will; each is kept in <paramref name="audit"/>.</summary>
+    /// <summary>Ends grants by force and records each one in <paramref name="audit"/>.</summary>
     public OperationResult ForceRelease(ForceRelease force, string caller, AuditTrail audit, in ApplyContext context)
     {
         List<ClaimPart> held = HeldBy(force.Kind, force.Name, force.Token);
@@ -192,7 +200,7 @@ internal sealed partial class HoldingTable
         return OperationResult.Done();
     }
 
-    /// <param name="claim">Null: nobody held it any more.</param>
+    /// <param name="claim">The released claim, or <see langword="null"/> if only a lock delay was ended.</param>
     private static ForcedReleaseRecord RecordOf(ForceRelease force, Claim? claim, string caller, in ApplyContext context) => new()
     {
         EntryIndex = context.Index,
@@ -238,13 +246,13 @@ internal sealed partial class HoldingTable
 
     private static OperationResult NotWaiting => OperationResult.Refused(ErrorCode.NotWaiting);
 
-    /// <summary>Of what a session holds once.</summary>
+    /// <summary>Finds a session's grant on a resource that a session can hold only once.</summary>
     private ClaimPart? FindHeld(Session session, HoldingKind kind, string name, long token) =>
         Find(kind, name) is { } resource && session.FirstHoldingOf(resource) is { } held && held.Claim.IsKnownBy(token) ? held : null;
 
     /// <summary>
-    /// That of the acquire; else the first acquired of several that are alike. Alike they are interchangeable: two that one entry
-    /// granted have the same token.
+    /// Finds the semaphore grant of the specified acquire, or else the oldest matching grant. Matching grants with the
+    /// same permit count are interchangeable, and two grants from one entry even share a token.
     /// </summary>
     private ClaimPart? FindPermits(Session session, ReleaseLock release, long acquireRequestId, out bool isAmbiguous)
     {
@@ -292,8 +300,8 @@ internal sealed partial class HoldingTable
                 ? OperationResult.Refused(ErrorCode.RequestMismatch)
                 : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
         }
-        // The cancel overtook its acquire: that one must not be executed when it arrives, or its caller, told that it is
-        // cancelled, would hold a lock that nobody releases (rule 16).
+        // The cancellation overtook its acquire. The acquire must not be executed when it arrives, or its caller would
+        // hold a lock that it believes is canceled and never releases (rule 16).
         if (!HasRoom(requests, context))
             return OperationResult.Refused(ErrorCode.TooManyOpenRequests);
         requests.Add(new StoredRequest(cancel.RequestId, Fingerprint.AnyAcquire, OperationResult.Cancelled(), WaitIndex: 0));

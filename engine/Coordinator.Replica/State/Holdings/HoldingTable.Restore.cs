@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>From a snapshot: resources, then claims in the order of their entries.</summary>
+/// <summary>Restores the table from a snapshot, first the resources and then the claims in log order.</summary>
 internal sealed partial class HoldingTable
 {
-    /// <summary>All claims, in the order of their entries.</summary>
+    /// <summary>Returns all claims in log order.</summary>
     public List<Claim> Claims()
     {
         var claims = new List<Claim>();
@@ -24,12 +24,15 @@ internal sealed partial class HoldingTable
     public void Restore(Resource resource, long delayUntilUs)
     {
         Remember(resource);
-        // Its entry's index only parts it from others that end at the same time, which changes nothing.
+        // The entry index only breaks ties between items with the same deadline, which has no effect here.
         if (delayUntilUs != 0)
             Delay(resource, delayUntilUs, entryIndex: 0);
     }
 
-    /// <summary>Of a group that this one is made of: what it held ended with it.</summary>
+    /// <summary>
+    /// Copies the history from the group that this one is restored from. The grants that were held in that group are
+    /// recorded as ended.
+    /// </summary>
     public void TakeEnded(HoldingTable saved, long unixMs, long logTimeUs)
     {
         Ended.Take(saved.Ended);
@@ -39,7 +42,9 @@ internal sealed partial class HoldingTable
 
     public void RestoreWait(Claim claim, long nowUs) => Enqueue(claim, nowUs);
 
-    /// <summary>Holders come in the order of their tokens, those of one token in the order of their entries.</summary>
+    /// <summary>
+    /// Restores a granted claim. Claims must be restored in token order, and in log order within one token.
+    /// </summary>
     public void RestoreHolding(Claim claim)
     {
         if (claim.Lease is not null)
@@ -48,7 +53,10 @@ internal sealed partial class HoldingTable
         _electionsChanged.Clear();
     }
 
-    /// <summary>Whether somebody is first in line who could have been granted: no entry leaves that behind.</summary>
+    /// <summary>
+    /// Returns whether the first waiter of a resource could be granted. No valid state has such a waiter between
+    /// entries.
+    /// </summary>
     public bool HasOverlooked(Resource resource) =>
         resource.Queue.First is { } first && CanBeGranted(first.Value.Claim);
 

@@ -2,10 +2,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// A semaphore that is in use gets another limit. Who holds permits keeps them, though there may be more of them than the new
-/// limit for a while; who waits for more than that would wait for ever, in front of all others.
-/// </summary>
+/// <summary>Changes the limit of a semaphore that is in use.</summary>
+/// <remarks>
+/// Holders keep their permits, even if the total exceeds the new limit for a while. A waiter that needs more permits
+/// than the new limit fails, because it would block the queue forever.
+/// </remarks>
 internal sealed partial class HoldingTable
 {
     public OperationResult SetLimit(SetSemaphoreLimit change, in ApplyContext context)

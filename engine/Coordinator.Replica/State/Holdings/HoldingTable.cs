@@ -2,51 +2,55 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// All that is held and waited for in the group: locks, semaphores, elections, leases. Invariants: holders are
-/// compatible, only live sessions hold or wait, queues are in the order of their entries (an upgrade first), a claim is
-/// granted all of its resources by one entry or none, and an entry's exclusive grant of a resource is its only one.
-/// </summary>
+/// <summary>All grants and waits of the group's locks, semaphores, elections and leases.</summary>
 /// <remarks>
-/// Queues are served once for each entry, after all that its stamp made due and its command have ended (rules 10, 17).
-/// Serving between the stamp and the command would let one entry grant a lock, give it back, and grant it again: two
-/// exclusive grants with one token (rule 18).
+/// <para>Holders are always compatible, and only live sessions hold or wait. Queues are in log order, except that an
+/// upgrade is first. One entry grants either all of a claim's resources or none, and an entry that grants a resource
+/// exclusively makes no other grant of it.</para>
+/// <para>Queues are served once per entry, after expirations and after the command (rules 10 and 17). Serving them
+/// between those steps would let one entry grant, release and regrant a lock, which would give two exclusive grants the
+/// same token (rule 18).</para>
 /// </remarks>
 internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, QuotaLedger quotas, StateSize size, JobTable jobs)
 {
-    /// <summary>With so many resources kept from everybody none is granted any more that would be kept after its release too.</summary>
+    /// <summary>
+    /// The maximum number of resources with an active delay. At the limit, acquires with a minimum hold time are
+    /// rejected.
+    /// </summary>
     public const int KeptOutMax = 100_000;
 
     private static readonly ResourceOrder ByKindAndName = new();
 
-    /// <summary>What was held and is not any more.</summary>
+    /// <summary>The history of ended grants.</summary>
     public EndedHoldings Ended { get; } = new();
 
     private readonly SortedBlocks<string, Resource, OrdinalOrder>[] _byKind = [new(), new(), new(), new()];
     private readonly SortedSet<Resource> _touched = new(ByKindAndName);
     private readonly SortedSet<Resource> _electionsChanged = new(ByKindAndName);
 
-    /// <summary>How many requests have been granted and are held, whatever the number of their resources.</summary>
+    /// <summary>The number of granted requests. A request for several resources counts once.</summary>
     public int HeldCount { get; private set; }
 
-    /// <summary>How many requests wait.</summary>
+    /// <summary>The number of waiting requests.</summary>
     public int WaitingCount { get; private set; }
 
-    /// <summary>How many resources are kept from everybody, most of them held by nobody.</summary>
+    /// <summary>The number of resources with an active delay. Most of them have no holder.</summary>
     public int KeptOutCount { get; private set; }
 
     public SortedBlocks<string, Resource, OrdinalOrder> Of(HoldingKind kind) => _byKind[(int)kind];
 
     public Resource? Find(HoldingKind kind, string name) => Of(kind).TryGet(name, out Resource? resource) ? resource : null;
 
-    /// <summary>The wait ends without a grant.</summary>
+    /// <summary>Ends a wait without a grant.</summary>
     public void EndWait(Claim claim, OperationResult result, in ApplyContext context)
     {
         Dequeue(claim);
         TellEnd(claim, result, context);
     }
 
-    /// <summary>What a time has been set for is due: a bounded wait, a maximum hold, a lease, a delay.</summary>
+    /// <summary>
+    /// Handles an item whose deadline has passed, such as a bounded wait, a maximum hold time, a lease or a lock delay.
+    /// </summary>
     public void EndDue(DueItem item, in ApplyContext context)
     {
         if (item is LockDelay delay)
@@ -61,7 +65,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
             EndOverdueHolding((Claim)item, context);
     }
 
-    /// <summary>All that the session waits for and holds ends; others are served when the entry has been applied.</summary>
+    /// <summary>Ends all waits and grants of a session. Other waiters are served at the end of the entry.</summary>
     public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
     {
         while (session.Waits.First is { } wait)
@@ -99,7 +103,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
             if (!isAfterLast || !resource.HasRoomFor(part))
             {
                 throw new InvalidOperationException(
-                    $"Entry {context.Index} may not grant {resource.Kind} '{resource.Name}' after token {resource.LastToken} (rule 18).");
+                    $"Entry {context.Index} must not grant {resource.Kind} '{resource.Name}' after token {resource.LastToken} (rule 18).");
             }
             part.Floor = resource.Holders.First is { } first ? first.Value.Claim.Token : claim.Token;
         }

@@ -2,18 +2,21 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Waits that an operator should look at.</summary>
-/// <param name="Deadlocked">Sessions that have waited for each other for a minute: for none of them an end is in sight.</param>
-/// <param name="LongestUs">How long somebody has waited who waits for anything but an election, where a candidate may wait for ever.</param>
+/// <summary>Summarizes the waits that an operator should examine.</summary>
+/// <param name="Deadlocked">The number of sessions that have been waiting for each other for at least a minute.</param>
+/// <param name="LongestUs">
+/// The duration of the longest wait. Elections are excluded, because a candidate can wait indefinitely.
+/// </param>
 public readonly record struct LongWaits(int Deadlocked, long LongestUs)
 {
     /// <summary>
-    /// A program that does several things at once lets go of one while it waits for the other: such a circle ends soon, by itself. One that was
-    /// certain from the beginning is refused by <see cref="WaitGraph"/>.
+    /// The minimum age of a wait for it to count as deadlocked. Younger cycles often resolve, because a concurrent
+    /// client can release one lock while it waits for another. <see cref="WaitGraph"/> rejects cycles that are certain
+    /// from the start.
     /// </summary>
     private const long SettledUs = 60_000_000;
 
-    /// <summary>Costs a walk over all sessions and waits.</summary>
+    /// <summary>Computes the summary by scanning all sessions and waits.</summary>
     internal static LongWaits Of(SessionTable sessions, long nowUs)
     {
         long longestUs = 0;
@@ -23,7 +26,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         {
             for (LinkedListNode<Claim>? wait = session.Waits.First; wait is not null; wait = wait.Next)
             {
-                // Candidates wait for as long as another one leads, and work on meanwhile.
+                // Candidates wait for as long as another session leads, and continue to work in the meantime.
                 if (wait.Value.Parts[0].Resource.Kind == HoldingKind.Election)
                     continue;
                 long waitedUs = nowUs - wait.Value.SinceUs;
@@ -34,7 +37,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
                 {
                     var demand = new Demand(part.Resource, part.Mode, part.Permits, session.FirstHoldingOf(part.Resource) is null ? null : session);
                     edges.Add((session, demand));
-                    // All who want the same of a resource wait for the same.
+                    // Waiters with the same demand on a resource wait for the same holders.
                     if (demands.Add(demand))
                         edges.AddRange(HoldersFor(part, demand, nowUs).Select(holder => ((object)demand, (object)holder)));
                 }
@@ -47,7 +50,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         .Where(holder => nowUs - holder.Claim.SinceUs >= SettledUs)
         .Select(holder => holder.Claim.Session).OfType<Session>().Where(session => session != demand.Own);
 
-    /// <summary>All from which one never comes to an end, neither forwards nor backwards.</summary>
+    /// <summary>Returns the nodes that remain after all dead ends are pruned in both directions.</summary>
     private static HashSet<object> InCircles(List<(object From, object To)> edges)
     {
         HashSet<object> endless = Endless(edges);
@@ -70,6 +73,10 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         return [.. open.Keys];
     }
 
-    /// <param name="Own">Who holds the resource too, as a reader does who wants to write, and does not wait for himself; otherwise null.</param>
+    /// <summary>A waiter's demand on a resource.</summary>
+    /// <param name="Own">
+    /// The waiting session if it also holds the resource, as an upgrading reader does, and otherwise
+    /// <see langword="null"/>. A session does not wait for itself.
+    /// </param>
     private sealed record Demand(Resource Resource, HoldingMode Mode, int Permits, Session? Own);
 }

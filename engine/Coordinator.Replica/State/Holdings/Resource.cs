@@ -2,46 +2,48 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// A named thing that is held, waited for, or kept from everybody after a holder's death. Invariants, between entries:
-/// it is one of the three; holders are compatible (one exclusive, or all shared and one of them upgradeable at most, or permits
-/// within the limit), in the order of their tokens; whoever is first in line cannot be granted.
-/// </summary>
-/// <remarks>What is none of the three is forgotten; tokens are log indexes, so they go on rising all the same.</remarks>
+/// <summary>A named resource that is held, awaited or blocked by a lock delay.</summary>
+/// <remarks>
+/// Between entries, at least one of those three applies, and the first waiter cannot be granted. The holders are
+/// ordered by token and are compatible: one exclusive holder, shared holders of which at most one is upgradeable, or
+/// permits within the limit. An unused resource is removed. Its tokens still increase, because they are log indexes.
+/// </remarks>
 internal sealed class Resource(HoldingKind kind, string name)
 {
     public HoldingKind Kind { get; } = kind;
 
     public string Name { get; } = name;
 
-    /// <summary>The lowest token first.</summary>
+    /// <summary>The holders, ordered by ascending token.</summary>
     public LinkedList<ClaimPart> Holders { get; } = new();
 
-    /// <summary>First in line first: an upgrade, then the order of the waiters' entries.</summary>
+    /// <summary>The waiters in log order, except that an upgrade is first.</summary>
     public LinkedList<ClaimPart> Queue { get; } = new();
 
     /// <summary>The number of claims in <see cref="Queue"/> that have a <see cref="Claim.Reservation"/>.</summary>
     public int ReservationCount { get; set; }
 
-    /// <summary>Of a semaphore: its permits in all, as long as anyone holds or waits; otherwise 0.</summary>
+    /// <summary>For a semaphore that has holders or waiters, the total number of permits. Otherwise, 0.</summary>
     public int Limit { get; set; }
 
     public int PermitsHeld { get; set; }
 
-    /// <summary>The holder that may upgrade; null: any shared one may try.</summary>
+    /// <summary>
+    /// The holder that has the right to upgrade, or <see langword="null"/> if any shared holder can try.
+    /// </summary>
     public ClaimPart? Upgradeable { get; set; }
 
-    /// <summary>The highest token ever given while this was remembered.</summary>
+    /// <summary>The highest token granted since the resource was added to the table.</summary>
     public long LastToken { get; set; }
 
-    /// <summary>Null: a holder's death keeps nobody out.</summary>
+    /// <summary>The active lock delay, or <see langword="null"/> if there is none.</summary>
     public LockDelay? Delay { get; set; }
 
     public bool IsIdle => Holders.Count == 0 && Queue.Count == 0;
 
     public bool IsForgettable => IsIdle && Delay is null;
 
-    /// <summary>Whether the part, if it were first in line, could be granted.</summary>
+    /// <summary>Returns whether a part could be granted if it were first in the queue.</summary>
     public bool HasRoomFor(ClaimPart part)
     {
         if (Delay is not null)
@@ -58,8 +60,8 @@ internal sealed class Resource(HoldingKind kind, string name)
 }
 
 /// <summary>
-/// Keeps a resource from everybody for a while after a holder's death, as its protégé may still be at work. Several can
-/// begin with one entry and end at one time; which ends first changes nothing.
+/// Blocks a resource for some time after its holder died, because work that the holder started may still be running.
+/// Several delays can have the same entry and deadline, and their order does not matter.
 /// </summary>
 internal sealed class LockDelay(Resource resource, long entryIndex) : DueItem(entryIndex)
 {

@@ -1,16 +1,19 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Who waits for whom, between sessions: a claim in a queue waits for all ahead of it, and for each holder without whose
-/// leaving it cannot be granted. Only what is certain counts, so that a cycle is a deadlock and not a mere chance of one:
-/// a session that waits for two things at once, or has said so, goes on with other work and may yet let go.
+/// The wait-for graph between sessions. A queued claim waits for all claims ahead of it and for each holder that must
+/// release before it can be granted.
 /// </summary>
+/// <remarks>
+/// Only certain dependencies count, so that a cycle is a real deadlock. A session that has several waits, or that
+/// declared its wait as concurrent, continues other work and can still release its locks.
+/// </remarks>
 internal sealed class WaitGraph
 {
     private readonly HashSet<Session> _reached = [];
     private readonly Stack<Session> _open = new();
 
-    // No queue and no list of holders is walked twice: all waiters of one resource ask for the same.
+    // These caches ensure that no queue or list of holders is scanned twice for the waiters of one resource.
     private readonly Dictionary<Resource, long> _walkedThrough = [];
     private readonly HashSet<(Resource Resource, HoldingMode Mode, int Permits)> _askedOf = [];
 
@@ -20,7 +23,9 @@ internal sealed class WaitGraph
 
     private WaitGraph(int level) => _level = level;
 
-    /// <summary>Whether <paramref name="claim"/>, about to take its place in line, would wait for its own session.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="claim"/>, which is about to be queued, would wait for its own session.
+    /// </summary>
     /// <param name="level">The feature level of the group.</param>
     public static bool ClosesCycle(Claim claim, int level)
     {
@@ -49,10 +54,10 @@ internal sealed class WaitGraph
 
     private void Follow(ClaimPart part, LinkedListNode<ClaimPart>? ahead)
     {
-        // Who upgrades waits for all holders but its own session, which others may wait for: asked for each.
+        // An upgrade waits for all holders except its own session, so its result cannot be shared with other waiters.
         if (part.Claim.IsUpgrade || _askedOf.Add((part.Resource, part.Mode, part.Permits)))
             AskHolders(part);
-        // An upgrade is ahead of all, whatever its index.
+        // An upgrade is at the head of the queue regardless of its index.
         if (part.Claim.IsUpgrade)
             return;
         long walked = _walkedThrough.GetValueOrDefault(part.Resource);
@@ -81,13 +86,13 @@ internal sealed class WaitGraph
     {
         foreach (ClaimPart holder in HoldersInTheWayOf(part))
         {
-            // A session releases a kept lock on request, so that lock is not certain to block a claim.
+            // A session releases a cached lock on request, so that lock is not certain to block a claim.
             if (!(_level >= FeatureLevels.HoldsApart && holder.Claim.IsKept))
                 Reach(holder.Claim.Session);
         }
     }
 
-    /// <summary>Those without whose leaving <paramref name="part"/> cannot be granted.</summary>
+    /// <summary>Returns the holders that must release before <paramref name="part"/> can be granted.</summary>
     public static IEnumerable<ClaimPart> HoldersInTheWayOf(ClaimPart part)
     {
         LinkedListNode<ClaimPart>? first = part.Resource.Holders.First;

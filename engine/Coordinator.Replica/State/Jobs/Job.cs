@@ -1,11 +1,14 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A scheduled job. Its schedule is a text to the group: those who follow the job work out when a run is due, and start it by taking the lock
-/// with the job's name. Invariants: it has a <see cref="Run"/> only as long as that lock is held with the run's token; no schedule is in force
-/// and among those that were replaced. <see cref="DueItem.DueUs"/>: until then a replaced schedule stays out though nobody follows the present
-/// one, as the last who did has expired and may be back.
+/// A scheduled job. The group treats the schedule as opaque text. The sessions that follow the job compute when a run
+/// is due, and start it by acquiring the lock with the job's name.
 /// </summary>
+/// <remarks>
+/// The job has a <see cref="Run"/> only while that lock is held with the run's token. The current schedule is never in
+/// the list of replaced schedules. Until <see cref="DueItem.DueUs"/>, a replaced schedule is rejected even if the
+/// current one has no followers, because the last follower expired and may return.
+/// </remarks>
 internal sealed class Job(long id, string name) : DueItem(id)
 {
     private string _schedule = "";
@@ -20,91 +23,107 @@ internal sealed class Job(long id, string name) : DueItem(id)
 
     public ulong ScheduleHash { get; private set; }
 
-    /// <summary>The index of the entry that put the schedule in force.</summary>
+    /// <summary>The index of the entry that set the current schedule.</summary>
     public long Version { get; set; }
 
-    /// <summary>Unix time at which the schedule was put in force, by the leader's clock: log time stands still while the cluster is away.</summary>
+    /// <summary>
+    /// The Unix time at which the current schedule was set, by the leader's clock. Log time is unsuitable, because it
+    /// pauses while the cluster is unavailable.
+    /// </summary>
     public long ScheduleSinceMs { get; set; }
 
-    /// <summary>Hashes of schedules that were in force, the one that was replaced last at the end.</summary>
+    /// <summary>The hashes of the previous schedules, with the most recently replaced one last.</summary>
     public List<ulong> Replaced { get; } = [];
 
-    /// <summary>Who has put it first; null: an operator, who has no quota.</summary>
+    /// <summary>
+    /// The identity that first registered the job, or <see langword="null"/> for an operator, which has no quotas.
+    /// </summary>
     public string? Owner { get; init; }
 
     /// <summary>
-    /// Unix time: only what is due later may be started. It follows from the two below and the leader's clock. 0: of a restored group, whose
-    /// next put says.
+    /// Only runs that are due after this Unix time can be started. It is derived from <see cref="SkippedToMs"/>,
+    /// <see cref="Started"/> and the leader's clock. It is 0 in a restored group until the job is registered again.
     /// </summary>
     public long DueAfterMs { get; set; }
 
-    /// <summary>Unix time: what was due by then is not made up for, as the job was new or resumed.</summary>
+    /// <summary>The Unix time up to which missed runs are skipped, because the job was new or resumed.</summary>
     public long SkippedToMs { get; set; }
 
-    /// <summary>Unix times at which runs were due that have been started.</summary>
+    /// <summary>The due times of the runs that have been started, in Unix time.</summary>
     public StartedTimes Started { get; } = new();
 
-    /// <summary>Unix time, only to be shown; 0: none.</summary>
+    /// <summary>The Unix time of the next run for display, or 0 if there is none.</summary>
     public long NextDueMs { get; set; }
 
     public bool IsPaused { get; set; }
 
-    /// <summary>Commands put and run it, as of a crontab: nobody stays to follow it.</summary>
+    /// <summary>
+    /// Whether the job is registered and run by short-lived commands, such as from a crontab, that do not follow it.
+    /// </summary>
     public bool IsOnce { get; set; }
 
-    /// <summary>Null: none is going on.</summary>
+    /// <summary>The current run, or <see langword="null"/> if none is in progress.</summary>
     public PresentRun? Run { get; set; }
 
-    /// <summary>To be started beside the schedule; null: none.</summary>
+    /// <summary>
+    /// A run to start in addition to the schedule, such as a retry or a manual run, or <see langword="null"/> if there
+    /// is none.
+    /// </summary>
     public WaitingRun? Waiting { get; set; }
 
-    /// <summary>The latest last.</summary>
+    /// <summary>The past runs, oldest first.</summary>
     public List<PastRun> Past { get; } = [];
 
-    /// <summary>Log time; -1: never.</summary>
+    /// <summary>The log time of the last successful run, or -1 if there was none.</summary>
     public long LastSuccessUs { get; set; } = -1;
 
-    /// <summary>Log time at which somebody has last put or run it, or ceased to follow it.</summary>
+    /// <summary>The log time at which a session last registered, ran or stopped following the job.</summary>
     public long LastUsedUs { get; set; }
 
-    /// <summary>The index of the entry that last changed what its followers are told.</summary>
+    /// <summary>The index of the last entry that changed the job in a way that is reported to its followers.</summary>
     public long ChangedIndex { get; set; }
 
-    /// <summary>By the ids of their sessions.</summary>
+    /// <summary>The followers by session ID.</summary>
     public SortedDictionary<long, JobFollower> Followers { get; } = [];
 
-    /// <summary>How many of them have the schedule that is in force.</summary>
+    /// <summary>The number of followers that have the current schedule.</summary>
     public int PresentFollowers { get; set; }
 
-    /// <summary>Whether a replaced schedule has to stay out.</summary>
+    /// <summary>Whether the current schedule is in use, in which case a replaced schedule is rejected.</summary>
     public bool IsFollowed => PresentFollowers > 0 || DueUs != long.MaxValue;
 
-    /// <summary>Whether instances had it in their code, and none has now.</summary>
+    /// <summary>Whether the job was defined by application instances, but none defines it anymore.</summary>
     public bool IsAbandoned => !IsOnce && Followers.Count == 0 && Run is null;
 }
 
 /// <summary>A session whose instance can run the job.</summary>
-/// <param name="Schedule">The hash of what it has put, in force or not.</param>
-/// <param name="SinceIndex">Of the entry by which it has put that.</param>
+/// <param name="Schedule">
+/// The hash of the schedule that the session registered, which is not necessarily the current one.
+/// </param>
+/// <param name="SinceIndex">The index of the entry that registered it.</param>
 internal sealed record JobFollower(Session Session, ulong Schedule, long SinceIndex);
 
-/// <param name="DueMs">Unix time: together with the attempt it names a run for all time.</param>
-/// <param name="Attempt">From 1 on.</param>
-/// <param name="IsAskedFor">By a person, not by the schedule.</param>
-/// <param name="Failures">How many of the attempts before have failed or were stopped.</param>
-/// <param name="Losses">How many of the last attempts before were lost, one after the other.</param>
+/// <summary>Identifies one attempt of a run.</summary>
+/// <param name="DueMs">The due time in Unix time. Together with the attempt, it uniquely identifies the run.</param>
+/// <param name="Attempt">The attempt number, starting at 1.</param>
+/// <param name="IsAskedFor">Whether the run was requested manually instead of by the schedule.</param>
+/// <param name="Failures">The number of earlier attempts that failed or were stopped.</param>
+/// <param name="Losses">The number of consecutive lost attempts directly before this one.</param>
 internal readonly record struct DueRun(long DueMs, int Attempt, bool IsAskedFor, int Failures = 0, int Losses = 0);
 
-/// <param name="NotBeforeUs">Log time.</param>
+/// <summary>A run that is waiting to be started.</summary>
+/// <param name="NotBeforeUs">The earliest start, in log time.</param>
 internal sealed record WaitingRun(DueRun Due, long NotBeforeUs);
 
-/// <param name="Token">Of the lock that is held for it.</param>
-/// <param name="Instance">What the holder says of itself.</param>
-/// <param name="StartedUs">Log time.</param>
-/// <param name="StartedMs">Unix time, by the leader's clock.</param>
-/// <param name="IsAgainIfLost">Somebody else starts it again if its holder dies.</param>
+/// <summary>A run in progress.</summary>
+/// <param name="Token">The token of the run's lock.</param>
+/// <param name="Instance">The holder's label.</param>
+/// <param name="StartedUs">The start in log time.</param>
+/// <param name="StartedMs">The start in Unix time, by the leader's clock.</param>
+/// <param name="IsAgainIfLost">Whether another instance restarts the run if its holder dies.</param>
 internal sealed record PresentRun(DueRun Due, long Token, string Instance, long StartedUs, long StartedMs, bool IsAgainIfLost);
 
-/// <param name="EndedUs">Log time.</param>
-/// <param name="EndedMs">Unix time, by the leader's clock; 0: nobody has said how it ended.</param>
+/// <summary>A run that has ended.</summary>
+/// <param name="EndedUs">The end in log time.</param>
+/// <param name="EndedMs">The end in Unix time by the leader's clock, or 0 if no result was reported.</param>
 internal sealed record PastRun(PresentRun Run, long EndedUs, long EndedMs, Contracts.RunOutcome Outcome, string Message);

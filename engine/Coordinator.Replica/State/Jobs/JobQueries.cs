@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>What is told of jobs: to whoever asks, and to the sessions that follow them.</summary>
+/// <summary>Describes jobs for queries and for the sessions that follow them.</summary>
 internal static class JobQueries
 {
     private const int InstancesMax = 100;
@@ -33,7 +33,10 @@ internal static class JobQueries
         return ErrorCode.Ok;
     }
 
-    /// <summary>The next page for a session: what has changed after the index that it has seen. Null: nothing has.</summary>
+    /// <summary>
+    /// Returns the changes to a session's jobs after the index that it has seen, or <see langword="null"/> if there are
+    /// none.
+    /// </summary>
     public static WatchPage? Changes(CoordinationState state, ObserveJobs observe, long nowUs, int bytesMax)
     {
         if (state.Sessions.Find(observe.SessionId) is not { } session)
@@ -46,7 +49,7 @@ internal static class JobQueries
         int bytes = 0;
         for (int i = 0; i < changed.Count; i++)
         {
-            // The position is an index: all that one entry has changed is told together.
+            // The watch position is a log index, so all changes of one entry must be on the same page.
             if (bytes > bytesMax && changed[i].Index != changed[i - 1].Index)
             {
                 page.JobsIndex = changed[i - 1].Index;
@@ -65,7 +68,10 @@ internal static class JobQueries
         return page;
     }
 
-    /// <summary>Costs no more than what has changed, or than what the session follows, if that is less.</summary>
+    /// <summary>
+    /// Finds the changed jobs. The cost is proportional to the number of changes or of followed jobs, whichever is
+    /// smaller.
+    /// </summary>
     private static List<(long Index, string Name, Job? Job)> FindChanged(CoordinationState state, Session session, SessionJobs jobs, long seenIndex)
     {
         List<(long, string, Job?)> changed =

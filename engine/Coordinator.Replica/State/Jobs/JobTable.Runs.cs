@@ -3,9 +3,12 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Runs. Each begins with the grant of a lock and ends with it, in whatever way that ends. Invariants: no two runs of a job go on at once; a
-/// due time is started once, and again only if that start was lost, failed, was stopped or handed over, as its holder has said (rule 29).
+/// Manages job runs. A run begins with the grant of a lock and ends when that lock ends for any reason.
 /// </summary>
+/// <remarks>
+/// Two runs of a job never overlap. A due time is started once. It is started again only if the attempt was lost,
+/// failed, was stopped or was handed over, as its holder specified (rule 29).
+/// </remarks>
 internal sealed partial class JobTable
 {
     public const int PastKept = 20;
@@ -14,7 +17,7 @@ internal sealed partial class JobTable
     private const long FirstLossWaitUs = 10_000_000;
     private const long LossWaitMaxUs = 300_000_000;
 
-    /// <summary>Pauses, resumes, asks for a run, or removes.</summary>
+    /// <summary>Pauses, resumes, triggers or removes a job.</summary>
     public OperationResult Change(ChangeJob change, in ApplyContext context)
     {
         if (Find(change.Name) is not { } job)
@@ -50,7 +53,10 @@ internal sealed partial class JobTable
         return OperationResult.Done();
     }
 
-    /// <summary>Whether the run that the lock is to be taken for may be started now, if the lock is free. The job goes by the leader's clock from then on.</summary>
+    /// <summary>
+    /// Checks whether the run that an acquire is for can start now, provided that the lock is free. It also aligns the
+    /// job with the leader's clock.
+    /// </summary>
     public ErrorCode FindRefusal(AcquireLock acquire, in ApplyContext context)
     {
         StartRun start = acquire.Run;
@@ -69,11 +75,14 @@ internal sealed partial class JobTable
             : ErrorCode.Ok;
     }
 
-    /// <summary>Whether the run is due later than a leader's clock shows. One that waits was due before, by whatever clock.</summary>
+    /// <summary>
+    /// Returns whether a run is not yet due by the leader's clock. A waiting run is never early, because it was already
+    /// due by an earlier clock.
+    /// </summary>
     public bool IsEarly(AcquireLock acquire, long unixMs) =>
         acquire.Run is { } start && start.DueUnixMs > unixMs && Find(acquire.Name)?.Waiting?.Due.DueMs != start.DueUnixMs;
 
-    /// <summary>Whether it is just that run which goes on now.</summary>
+    /// <summary>Returns whether the run that an acquire is for is the run in progress.</summary>
     public bool IsGoingOn(AcquireLock acquire, out long token)
     {
         PresentRun? run = Find(acquire.Name)?.Run;
@@ -81,7 +90,8 @@ internal sealed partial class JobTable
         return run is not null && run.Due.DueMs == acquire.Run.DueUnixMs;
     }
 
-    /// <param name="token">Of the lock that was granted for it.</param>
+    /// <summary>Records the start of a run.</summary>
+    /// <param name="token">The token of the lock that was granted for it.</param>
     public void Start(AcquireLock acquire, long token, in ApplyContext context)
     {
         Job job = Find(acquire.Name)!;
@@ -89,7 +99,7 @@ internal sealed partial class JobTable
         DueRun run = job.Waiting is { } waiting && waiting.Due.DueMs == start.DueUnixMs
             ? waiting.Due
             : new DueRun(start.DueUnixMs, Attempt: 1, IsAskedFor: false);
-        // What was to be started before is made up for by this one.
+        // This run supersedes any waiting run that was due earlier.
         if (job.Waiting?.Due.DueMs <= start.DueUnixMs)
             job.Waiting = null;
         job.Run = new PresentRun(run, token, acquire.Label, context.LogTimeUs, start.AsOfUnixMs, start.AgainIfLost);
@@ -101,8 +111,10 @@ internal sealed partial class JobTable
         size.Count(job);
     }
 
-    /// <summary>The lock is released, or about to be. Nothing happens if it was not taken for a run.</summary>
-    /// <param name="result">How the run ended; null: nobody has said so.</param>
+    /// <summary>
+    /// Ends the run whose lock is being released. Does nothing if the lock was not acquired for a run.
+    /// </summary>
+    /// <param name="result">The run's result, or <see langword="null"/> if none was reported.</param>
     public void End(Resource resource, long token, RunResult? result, in ApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
@@ -125,7 +137,7 @@ internal sealed partial class JobTable
         size.Count(job);
     }
 
-    /// <summary>Nobody has heard of the grant, so nothing was done: the run is still to be started.</summary>
+    /// <summary>Requeues a run whose grant the client never received, because no work was done.</summary>
     public void TakeBack(Resource resource, long token, in ApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
@@ -136,7 +148,7 @@ internal sealed partial class JobTable
         size.Count(job);
     }
 
-    /// <summary>The lock is held with another token now.</summary>
+    /// <summary>Updates a run's token after its lock was regranted by an upgrade.</summary>
     public void GoOn(Resource resource, long tokenBefore, long token)
     {
         if (FindRun(resource, tokenBefore) is { Run: { } run } job)
@@ -154,8 +166,8 @@ internal sealed partial class JobTable
     }
 
     /// <summary>
-    /// What waits already was asked for while this one ran, and will do. A run that is lost each time may be what kills its instances: they need
-    /// time to come back.
+    /// Schedules a retry, unless another run was requested during this one and is already waiting. Repeated losses
+    /// increase the delay, because the run itself may be crashing its instances.
     /// </summary>
     private static void StartAgain(Job job, RunOutcome outcome, long afterUs, DueRun run, in ApplyContext context)
     {
@@ -167,11 +179,15 @@ internal sealed partial class JobTable
             run with { Attempt = run.Attempt + 1, Failures = run.Failures + failed, Losses = losses }, ApplyContext.After(context.LogTimeUs, afterUs));
     }
 
-    /// <summary>
-    /// Works out after when the job is due. What is far ahead of the leader's clock was put there by one that was wrong, or this one is: it keeps
-    /// nothing out that is due before it, but what was started stays started. A little may be between the clocks of two leaders.
-    /// </summary>
-    /// <param name="firstDueMs">As a crontab has said that puts the job; 0: nobody has.</param>
+    /// <summary>Recomputes the time after which runs can start, using the leader's clock.</summary>
+    /// <remarks>
+    /// A stored time far ahead of that clock means that this clock or an earlier one is wrong. Such a time does not
+    /// block runs that are due before it, but started runs remain started. A small difference between leaders' clocks
+    /// is tolerated.
+    /// </remarks>
+    /// <param name="firstDueMs">
+    /// The due time that a crontab command supplied when it registered the job, or 0 if there is none.
+    /// </param>
     private void GoByClock(Job job, long unixMs, long firstDueMs, in ApplyContext context)
     {
         if (job.DueAfterMs == 0)
@@ -187,6 +203,8 @@ internal sealed partial class JobTable
         NoteChange(job, context);
     }
 
-    /// <summary>Nobody has started the run that the job is put for.</summary>
+    /// <summary>
+    /// Returns the initial skip time, chosen so that the run for which the job is registered can still start.
+    /// </summary>
     private static long BeginningAt(long unixMs, long firstDueMs) => Math.Max(1, firstDueMs == 0 ? unixMs : Math.Min(unixMs, firstDueMs - 1));
 }

@@ -2,20 +2,27 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The group's scheduled jobs, by name: their schedules and who follows them. The runs are in another part of this class.</summary>
+/// <summary>
+/// The group's scheduled jobs by name, with their schedules and followers. Another part of this class manages the runs.
+/// </summary>
 internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSize size)
 {
     public const int JobsMax = 10_000;
 
-    /// <summary>Most jobs that one session follows, with those that it has lost the right to.</summary>
+    /// <summary>
+    /// The maximum number of jobs that one session can follow, including those for which it has lost permission.
+    /// </summary>
     public const int FollowedMax = 1024;
 
     public const int ReplacedKept = 16;
 
-    /// <summary>So long after a follower has expired a replaced schedule stays out: it may have lost its connection only, and be back.</summary>
+    /// <summary>
+    /// How long a replaced schedule is still rejected after a follower's session expired. The follower may only have
+    /// lost its connection and could return.
+    /// </summary>
     private const long ReturnUs = 60 * 1_000_000L;
 
-    /// <summary>By their last change.</summary>
+    /// <summary>The jobs ordered by their last change.</summary>
     private readonly SortedSet<Job> _byChange = new(Comparer<Job>.Create((x, y) =>
         x.ChangedIndex != y.ChangedIndex ? x.ChangedIndex.CompareTo(y.ChangedIndex) : string.CompareOrdinal(x.Name, y.Name)));
 
@@ -23,10 +30,13 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
 
     public Job? Find(string name) => ByName.TryGet(name, out Job? job) ? job : null;
 
-    /// <summary>What has changed after the entry, the latest first.</summary>
+    /// <summary>Returns the jobs that changed after an index, newest first.</summary>
     public IEnumerable<Job> ChangedSince(long index) => _byChange.Reverse().TakeWhile(job => job.ChangedIndex > index);
 
-    /// <summary>Whatever comes of the schedule, the session follows the job from then on, unless it only puts it once.</summary>
+    /// <summary>
+    /// Registers a job's schedule. The session follows the job from then on even if its schedule is rejected, unless
+    /// the request is a one-time registration.
+    /// </summary>
     public OperationResult Put(Session session, PutJob put, in ApplyContext context)
     {
         ulong schedule = StateHash.Of(put.Schedule);
@@ -37,7 +47,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         if (job.Version == 0 && Add(job, session, context) is { } refused)
             return refused;
         job.LastUsedUs = context.LogTimeUs;
-        // What is said late of a job that was restored may have run before the group was lost.
+        // For a restored job, ignore an old due time, because that run may have happened before the group was lost.
         long firstDueMs = job.Version == 0 || put.AsOfUnixMs - put.FirstDueUnixMs <= ClocksApartMs ? put.FirstDueUnixMs : 0;
         GoByClock(job, put.AsOfUnixMs, firstDueMs, context);
         if (!put.Once)
@@ -62,7 +72,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         return OperationResult.Done(job.Version);
     }
 
-    /// <summary>All that the session follows, it follows no more.</summary>
+    /// <summary>Removes a session as a follower of all its jobs.</summary>
     public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
     {
         foreach (SessionJob followed in session.Jobs?.All.ToArray() ?? [])
@@ -72,7 +82,10 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         }
     }
 
-    /// <summary>What the session's owner may not run any more. The session is told, as it may be allowed to again.</summary>
+    /// <summary>
+    /// Removes a session from the jobs that its owner is no longer allowed to run. The session is notified, so that it
+    /// can register them again if it regains permission.
+    /// </summary>
     public void EndForbidden(Session session, AccessControl access, in ApplyContext context)
     {
         foreach (SessionJob followed in session.Jobs?.All.ToArray() ?? [])
@@ -85,7 +98,9 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         }
     }
 
-    /// <summary>Who followed the present schedule, and has expired, is not back: a replaced one may be.</summary>
+    /// <summary>
+    /// Ends the wait for an expired follower of the current schedule. A replaced schedule can then be registered again.
+    /// </summary>
     public void EndReturn(Job job, in ApplyContext context)
     {
         StopReturn(job);
@@ -93,7 +108,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
             NoteChange(job, context);
     }
 
-    /// <summary>From a snapshot, with its followers.</summary>
+    /// <summary>Restores a job and its followers from a snapshot.</summary>
     public void Restore(Job job)
     {
         ByName.Add(job.Name, job);
@@ -108,10 +123,10 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// From the jobs of a group that this one takes the place of. What has been started since they were saved nobody knows: so whatever was due
-    /// before the first instance is back counts as started.
+    /// Copies the jobs from the group that this one replaces. Runs since the backup are unknown, so every run that was
+    /// due before the first instance returns counts as started.
     /// </summary>
-    /// <param name="heldBackUntilUs">Log time: nobody can run anything before.</param>
+    /// <param name="heldBackUntilUs">The log time at which the grace period ends. No run can start earlier.</param>
     public void BeginAnew(JobTable saved, long heldBackUntilUs)
     {
         foreach (Job before in saved.ByName.All())
@@ -140,7 +155,10 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         }
     }
 
-    /// <summary>Things can be run from now on, and not only from when <see cref="BeginAnew"/> was told.</summary>
+    /// <summary>
+    /// Moves the restored jobs' deadlines earlier, because the grace period ended before the time that was passed to
+    /// <see cref="BeginAnew"/>.
+    /// </summary>
     public void ReturnSooner(long heldBackUntilUs, long nowUs)
     {
         long returnUs = ApplyContext.After(heldBackUntilUs, ReturnUs);
@@ -154,7 +172,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         }
     }
 
-    /// <returns>Why there may not be one more; null: it is added.</returns>
+    /// <summary>Adds a job.</summary>
+    /// <returns>The error, or <see langword="null"/> if the job was added.</returns>
     private OperationResult? Add(Job job, Session session, in ApplyContext context)
     {
         if (quotas.Binds(context.Caller) && quotas.FindExceeded(session.Owner, ledger => ledger.Count(job, 1)) is { } exceeded)
@@ -166,10 +185,12 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         return null;
     }
 
-    /// <summary>
-    /// Forgets one of those that nobody follows: of whoever has put the most of them, so that nobody pushes out what others have; one that has a run
-    /// to be started only after all others; then the one that was not used for the longest time. A paused one stays, or it would run again.
-    /// </summary>
+    /// <summary>Evicts one job that has no followers.</summary>
+    /// <remarks>
+    /// The job is taken from the owner with the most such jobs, so that one owner cannot evict another's. Jobs without
+    /// a waiting run go first, and among those the least recently used. A paused job is never evicted, because it would
+    /// run again after it is registered.
+    /// </remarks>
     private bool MakeRoom()
     {
         var unused = new List<Job>();

@@ -2,16 +2,18 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// Which jobs have not succeeded in time. The group knows no schedule, only the time that those who run a job have said last: so what was due
-/// while a run was still going on, and is left out by some of them, is not missed here.
-/// </summary>
+/// <summary>Finds the jobs that have not succeeded in time.</summary>
+/// <remarks>
+/// The group does not evaluate schedules, and knows only the next due time that an instance last reported. A run that
+/// was due during another run, and that an instance therefore skipped, does not count as missed.
+/// </remarks>
 internal static class LateJobs
 {
-    /// <summary>Instances come back, and clocks differ.</summary>
+    /// <summary>The tolerance before a run is late. It allows for instance restarts and clock differences.</summary>
     public const long PatienceMs = 5 * 60_000;
 
-    /// <param name="unixMs">By the leader's clock.</param>
+    /// <summary>Counts the late jobs.</summary>
+    /// <param name="unixMs">The current time by the leader's clock.</param>
     public static int Count(JobTable jobs, long unixMs)
     {
         int late = 0;
@@ -36,7 +38,10 @@ internal static class LateJobs
         return HaveTwoFailed(job, isNextOver);
     }
 
-    /// <summary>Neither of the last two times at which it was due has had a run that succeeded; one that is going on has not yet.</summary>
+    /// <summary>
+    /// Returns whether neither of the last two due times had a successful run. A run in progress does not count as
+    /// successful.
+    /// </summary>
     private static bool HaveTwoFailed(Job job, bool isNextOver)
     {
         long dueMs = job.Run?.Due.DueMs ?? 0;
@@ -49,10 +54,15 @@ internal static class LateJobs
         return failed >= 2;
     }
 
-    /// <summary>Whoever has resumed the job since knows of it.</summary>
+    /// <summary>
+    /// Returns whether a run was unsuccessful. Runs before the job was last resumed are ignored, because the operator
+    /// knows about them.
+    /// </summary>
     private static bool IsMissed(Job job, PastRun past) => past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs;
 
-    /// <summary>In unix time, about: the log's own clock may have stood still meanwhile.</summary>
+    /// <summary>
+    /// Estimates a waiting run's start in Unix time. The estimate is approximate, because log time may have paused.
+    /// </summary>
     private static long StartOf(WaitingRun waiting, PastRun? last) => last is null
         ? waiting.Due.DueMs
         : Math.Max(waiting.Due.DueMs, last.Run.StartedMs + ((waiting.NotBeforeUs - last.Run.StartedUs) / 1000));

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The jobs that a session follows, and those that it followed until its owner lost the right to run them: it is told of both. What was new to it
-/// last is found without a look at the others.
+/// The jobs that a session follows, and the jobs that it lost when its owner's permission was revoked. The session is
+/// notified about both. Recent additions and losses can be found without a full scan.
 /// </summary>
 internal sealed class SessionJobs
 {
@@ -16,7 +16,7 @@ internal sealed class SessionJobs
 
     public bool Contains(string name) => _byName.ContainsKey(name);
 
-    /// <summary>In the place of what there was of that name.</summary>
+    /// <summary>Adds a job, replacing any entry with the same name.</summary>
     public void Set(SessionJob job)
     {
         Remove(job.Name);
@@ -30,10 +30,11 @@ internal sealed class SessionJobs
             _bySince.Remove(before);
     }
 
-    /// <summary>What has begun, or was lost, after the entry.</summary>
+    /// <summary>Returns the jobs that the session started to follow or lost after an index.</summary>
     public IEnumerable<SessionJob> Since(long index) => _bySince.Reverse().TakeWhile(job => job.SinceIndex > index);
 }
 
-/// <param name="Job">Null: it is lost.</param>
-/// <param name="SinceIndex">Of the entry by which it is so.</param>
+/// <summary>A job that a session follows or has lost.</summary>
+/// <param name="Job">The job, or <see langword="null"/> if the session lost it.</param>
+/// <param name="SinceIndex">The index of the entry at which the session started to follow the job or lost it.</param>
 internal sealed record SessionJob(string Name, Job? Job, long SinceIndex);

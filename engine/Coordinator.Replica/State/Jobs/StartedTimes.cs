@@ -1,17 +1,18 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// At which times runs of a job were due that have been started, in unix time. Invariant: no time that was added is ever missing. There are a few
-/// ranges at most: of those that are nearest to each other one is made, and what lies between them counts as started too.
-/// </summary>
-/// <remarks>One time alone would not do: what a clock that was ahead has started would keep out all that is due until then.</remarks>
+/// <summary>The due times of a job's started runs, in Unix time, stored as a few ranges.</summary>
+/// <remarks>
+/// An added time is never lost. If there are too many ranges, the two closest are merged, and the times between them
+/// also count as started. A single high-water mark is not enough, because a run started by a clock that was ahead would
+/// block all runs until that time.
+/// </remarks>
 internal sealed class StartedTimes
 {
     public const int RangesMax = 8;
 
     private readonly List<TimeRange> _ranges = [];
 
-    /// <summary>In their order, apart from each other.</summary>
+    /// <summary>The disjoint ranges in ascending order.</summary>
     public IReadOnlyList<TimeRange> Ranges => _ranges;
 
     public void Add(long ms) => Add(new TimeRange(ms, ms));
@@ -26,10 +27,10 @@ internal sealed class StartedTimes
             JoinNearest();
     }
 
-    /// <summary>The last that is not later than <paramref name="ms"/>; 0: there is none.</summary>
+    /// <summary>Returns the latest started time at or before <paramref name="ms"/>, or 0 if there is none.</summary>
     public long LastUpTo(long ms) => _ranges.FindLast(range => range.FromMs <= ms) is { FromMs: > 0 } last ? Math.Min(last.ToMs, ms) : 0;
 
-    /// <summary><paramref name="ms"/>, or the first after it that is none of these.</summary>
+    /// <summary>Returns the first time at or after <paramref name="ms"/> that does not count as started.</summary>
     public long FirstFree(long ms)
     {
         foreach (TimeRange range in _ranges)
@@ -55,5 +56,5 @@ internal sealed class StartedTimes
     private long GapBefore(int range) => _ranges[range].FromMs - _ranges[range - 1].ToMs;
 }
 
-/// <summary>Both ends are in it.</summary>
+/// <summary>A time range that includes both ends.</summary>
 internal readonly record struct TimeRange(long FromMs, long ToMs);

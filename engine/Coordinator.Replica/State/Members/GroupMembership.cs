@@ -2,12 +2,14 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Who a peer is: its id and the storage that holds its promises (rule 1), and the silo configured for it.</summary>
+/// <summary>
+/// A peer's ID, the storage that holds its promises (rule 1), and the silo that is configured to host it.
+/// </summary>
 public readonly record struct PeerRecord(PeerId Id, Guid StorageId, string Silo);
 
 /// <summary>
-/// A group's replicated membership. A peer id is used once for all time: <see cref="NextPeerId"/> is above every id
-/// that the group ever had (rule 1).
+/// A group's replicated membership. A peer ID is never reused, so <see cref="NextPeerId"/> is greater than every ID
+/// that the group has ever had (rule 1).
 /// </summary>
 public sealed record GroupMembership
 {
@@ -17,12 +19,12 @@ public sealed record GroupMembership
 
     public required ConfState ConfState { get; init; }
 
-    /// <summary>In the order of their ids.</summary>
+    /// <summary>The peers, ordered by ID.</summary>
     public required IReadOnlyList<PeerRecord> Peers { get; init; }
 
     public required PeerId NextPeerId { get; init; }
 
-    /// <summary>Null: not a peer of the group now.</summary>
+    /// <summary>Returns a peer's record, or <see langword="null"/> if it is not currently a member.</summary>
     public PeerRecord? Find(PeerId id)
     {
         foreach (PeerRecord peer in Peers)

@@ -4,12 +4,13 @@ using Coordinator.Raft;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// One form for each membership: every list in the order of ids, and a next peer id above all of them. Replicas may
-/// arrive at a membership along different ways; their snapshots must have the same bytes.
+/// Normalizes memberships, so that every list is ordered by ID and the next peer ID is greater than all listed IDs.
+/// Replicas can reach the same membership in different ways, and their snapshots must be identical.
 /// </summary>
 internal static class Memberships
 {
-    /// <exception cref="ArgumentException">It is no membership; the message says why.</exception>
+    /// <summary>Returns the canonical form of a membership.</summary>
+    /// <exception cref="ArgumentException">The membership is invalid.</exception>
     public static GroupMembership Canonical(GroupMembership membership)
     {
         PeerRecord[] peers = [.. membership.Peers];
@@ -29,7 +30,7 @@ internal static class Memberships
             if (i > 0 && peers[i].Id == peers[i - 1].Id)
                 throw new ArgumentException($"Peer {peers[i].Id} is listed twice.", nameof(membership));
             if (ResourceName.LabelProblem(peers[i].Silo) is { } problem)
-                throw new ArgumentException($"The silo of peer {peers[i].Id}: {problem}", nameof(membership));
+                throw new ArgumentException($"Peer {peers[i].Id} has an invalid server name: {problem}", nameof(membership));
             highest = Max(highest, peers[i].Id);
         }
         foreach (IReadOnlyList<PeerId> list in Lists(confState))
@@ -63,7 +64,7 @@ internal static class Memberships
         hash.Add(membership.ConfState.AutoLeave ? 1L : 0L);
     }
 
-    /// <summary>In the order in which snapshots keep them.</summary>
+    /// <summary>Returns the peer lists in the order in which snapshots store them.</summary>
     public static IReadOnlyList<PeerId>[] Lists(ConfState confState) =>
         [confState.Voters, confState.Learners, confState.VotersOutgoing, confState.LearnersNext];
 
@@ -74,7 +75,7 @@ internal static class Memberships
         for (int i = 0; i < sorted.Length; i++)
         {
             if (sorted[i] <= PeerId.None || (i > 0 && sorted[i] == sorted[i - 1]))
-                throw new ArgumentException($"Peer {sorted[i]} is none, or listed twice.", nameof(ids));
+                throw new ArgumentException($"The peer ID {sorted[i]} is invalid or is listed twice.", nameof(ids));
         }
         return sorted;
     }

@@ -3,20 +3,26 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// What changing the group's peers does to its membership. Invariant: a peer id is used once for all time, and names one
-/// storage (rule 1); a change that is refused, or is so already, leaves the membership as it was.
-/// </summary>
+/// <summary>Applies peer changes to a membership.</summary>
+/// <remarks>
+/// A peer ID is never reused and identifies one storage (rule 1). A change that is rejected or already in effect leaves
+/// the membership unchanged.
+/// </remarks>
 internal static class PeerChanges
 {
-    /// <summary>The same change in Raft's words; several voters at once go through a joint configuration by themselves.</summary>
+    /// <summary>
+    /// Converts a change to Raft's format. Several changes at once automatically use a joint configuration.
+    /// </summary>
     public static ConfChangeV2 ToConfChange(ChangePeers change, ReadOnlyMemory<byte> context = default) => new()
     {
         Changes = [.. change.Changes.Select(ToSingle)],
         Context = context,
     };
 
-    /// <summary>The membership after the change; null: it stays, and the result says why.</summary>
+    /// <summary>
+    /// Returns the membership after a change. If the membership is unchanged, <c>Next</c> is <see langword="null"/> and
+    /// the result gives the reason.
+    /// </summary>
     public static (GroupMembership? Next, OperationResult Result, string? Message) Apply(
         GroupMembership membership, ChangePeers change)
     {
@@ -41,11 +47,14 @@ internal static class PeerChanges
         if (membership.ConfState.VotersOutgoing.Count > 0)
             return (null, OperationResult.Refused(ErrorCode.PeerChangeInProgress), null);
         if (membership.ConfState.TryApply(ToConfChange(change), out string? refusal) is not { } confState)
-            return (null, OperationResult.Refused(ErrorCode.PeerChangeRefused), $"The change does not fit the present peers: {refusal}.");
+            return (null, OperationResult.Refused(ErrorCode.PeerChangeRefused), $"The membership change is not valid for the current peers: {refusal}.");
         return (Listed(membership with { ConfState = confState, Peers = peers, NextPeerId = next }), Done, null);
     }
 
-    /// <summary>A change of Raft's own: out of a joint configuration. Null: not from this membership.</summary>
+    /// <summary>
+    /// Applies a change that Raft proposed to leave a joint configuration. Returns <see langword="null"/> if the change
+    /// does not apply to this membership.
+    /// </summary>
     public static GroupMembership? Apply(GroupMembership membership, ConfChangeV2 change) =>
         membership.ConfState.TryApply(change, out _) is { } confState
             ? Listed(membership with { ConfState = confState })
@@ -53,7 +62,9 @@ internal static class PeerChanges
 
     private static readonly OperationResult Done = new(ErrorCode.Ok, Outcome.Done);
 
-    /// <summary>Whoever has left is listed no longer; its id lies below the next one for ever.</summary>
+    /// <summary>
+    /// Removes the records of peers that have left. Their IDs stay below the next peer ID, so they are never reused.
+    /// </summary>
     private static GroupMembership Listed(GroupMembership membership) => Memberships.Canonical(
         membership with { Peers = [.. membership.Peers.Where(peer => membership.ConfState.Contains(peer.Id))] });
 
@@ -79,16 +90,16 @@ internal static class PeerChanges
         change.ChangeCase switch
         {
             PeerChange.ChangeOneofCase.Add when change.Add.PeerId < next.Value =>
-                (ErrorCode.PeerChangeRefused, $"Peer id {change.Add.PeerId} was used before: the next one is {next}."),
+                (ErrorCode.PeerChangeRefused, $"The peer ID {change.Add.PeerId} was already used. The next available ID is {next}."),
             PeerChange.ChangeOneofCase.Add when membership.Peers.Any(
                 peer => peer.StorageId == new Guid(change.Add.StorageId.Span, bigEndian: true)) =>
-                (ErrorCode.PeerChangeRefused, "The storage id belongs to another peer."),
+                (ErrorCode.PeerChangeRefused, "The storage ID belongs to another peer."),
             PeerChange.ChangeOneofCase.Promote when !membership.ConfState.Learners.Contains(new PeerId(change.Promote)) =>
-                (ErrorCode.PeerNotFound, $"Peer {change.Promote} is no learner of this group."),
+                (ErrorCode.PeerNotFound, $"Peer {change.Promote} is not a learner in this group."),
             PeerChange.ChangeOneofCase.Demote when !membership.ConfState.Voters.Contains(new PeerId(change.Demote)) =>
-                (ErrorCode.PeerNotFound, $"Peer {change.Demote} is no voter of this group."),
+                (ErrorCode.PeerNotFound, $"Peer {change.Demote} is not a voter in this group."),
             PeerChange.ChangeOneofCase.Remove when !membership.ConfState.Contains(new PeerId(change.Remove)) =>
-                (ErrorCode.PeerNotFound, $"Peer {change.Remove} was never in this group."),
+                (ErrorCode.PeerNotFound, $"Peer {change.Remove} was never a member of this group."),
             _ => null,
         };
 

@@ -2,11 +2,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>What a request id was used for: the kind of operation, and a hash of the name that it was about.</summary>
+/// <summary>
+/// Identifies the operation for which a request ID was used, by its kind and a hash of its resource names.
+/// </summary>
 internal readonly record struct Fingerprint(Command.OperationOneofCase Kind, ulong NameHash)
 {
     /// <summary>
-    /// Of an acquire that was cancelled before it arrived: its name is not known yet, so any acquire matches.
+    /// The fingerprint of an acquire that was canceled before it arrived. Its name is unknown, so it matches any
+    /// acquire.
     /// </summary>
     public static readonly Fingerprint AnyAcquire = new(Command.OperationOneofCase.AcquireLock, 0);
 
@@ -51,18 +54,21 @@ internal readonly record struct Fingerprint(Command.OperationOneofCase Kind, ulo
         return hash;
     }
 
-    /// <summary>Only what is held can be given back, so that there are never many such requests.</summary>
+    /// <summary>
+    /// Whether the operation is a release or downgrade. The number of such requests is bounded by the number of grants.
+    /// </summary>
     public bool GivesBack => Kind is Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.DowngradeLock;
 
     public bool Matches(Fingerprint repeated) =>
         this == repeated || (this == AnyAcquire && repeated.Kind == AnyAcquire.Kind);
 }
 
-/// <param name="WaitIndex">The log index of the acquire, while it waits; then 0.</param>
+/// <summary>The stored result of a request.</summary>
+/// <param name="WaitIndex">The log index of the acquire while it is waiting, and otherwise 0.</param>
 internal readonly record struct StoredRequest(
     long RequestId, Fingerprint Fingerprint, OperationResult Result, long WaitIndex)
 {
-    /// <summary>Of all that a snapshot has of it.</summary>
+    /// <summary>Hashes all fields that a snapshot stores.</summary>
     public ulong Hash()
     {
         var hash = new StateHash((ulong)RequestId);
@@ -75,10 +81,12 @@ internal readonly record struct StoredRequest(
 }
 
 /// <summary>
-/// A session's memory of its requests, by request id (rule 14). Invariant: ids strictly increase, and none is below
+/// Stores a session's request results by request ID (rule 14). The IDs strictly increase, and none is below
 /// <see cref="AnsweredBelow"/>.
 /// </summary>
-/// <remarks>Ids come almost in order and leave in order: a window on an array, so that both cost next to nothing.</remarks>
+/// <remarks>
+/// IDs arrive almost in order and are removed in order, so a sliding window over an array makes both operations cheap.
+/// </remarks>
 internal sealed class RequestTable
 {
     private const int KeptCapacityMax = 64;
@@ -87,30 +95,31 @@ internal sealed class RequestTable
     private int _start;
     private StateSize? _size;
 
-    // A snapshot that is being written reads what the window shows now: that is not changed any more.
+    // Set while a snapshot may be reading the current window, which must then not be modified in place.
     private bool _isShared;
 
     public int Count { get; private set; }
 
-    /// <summary>The sum of the hashes of all of them.</summary>
+    /// <summary>The sum of the hashes of all stored requests.</summary>
     public ulong Hash { get; private set; }
 
-    /// <summary>How many of them give something back.</summary>
+    /// <summary>The number of stored releases and downgrades.</summary>
     public int GivingBackCount { get; private set; }
 
-    /// <summary>The client has the answers to all below; only grows.</summary>
+    /// <summary>The ID below which the client has acknowledged all responses. It only increases.</summary>
     public long AnsweredBelow { get; private set; }
 
     public ReadOnlySpan<StoredRequest> Items => _items.AsSpan(_start, Count);
 
-    /// <summary>As they are now, whatever happens to the table.</summary>
+    /// <summary>Returns a view of the current requests that later changes to the table do not affect.</summary>
     public ReadOnlyMemory<StoredRequest> Share()
     {
         _isShared |= Count > 0;
         return _items.AsMemory(_start, Count);
     }
 
-    /// <param name="size">Null: the session has ended.</param>
+    /// <summary>Sets the counter that tracks this table's size.</summary>
+    /// <param name="size">The counter, or <see langword="null"/> if the session has ended.</param>
     public void CountIn(StateSize? size)
     {
         _size?.CountRequests(-Count);
@@ -151,7 +160,7 @@ internal sealed class RequestTable
     {
         int slot = ~Find(request.RequestId);
         if (slot < 0 || request.RequestId < AnsweredBelow)
-            throw new InvalidOperationException($"Request {request.RequestId} was answered already.");
+            throw new InvalidOperationException($"Request {request.RequestId} already has a result.");
         if (_start + Count == _items.Length)
             MakeRoom();
         if (slot < Count)
@@ -165,7 +174,9 @@ internal sealed class RequestTable
             GivingBackCount++;
     }
 
-    /// <summary>The request's result is final now; nothing, if the client has said that it no longer asks.</summary>
+    /// <summary>
+    /// Stores the final result of a request. Does nothing if the client has already acknowledged the request.
+    /// </summary>
     public void Complete(long requestId, OperationResult result)
     {
         int slot = Find(requestId);
@@ -191,7 +202,7 @@ internal sealed class RequestTable
         _start = 0;
     }
 
-    // The slot of the id, or the complement of where it would be.
+    // Returns the slot of the ID, or the bitwise complement of its insertion point.
     private int Find(long requestId)
     {
         int low = 0;

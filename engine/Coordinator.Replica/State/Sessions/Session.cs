@@ -1,44 +1,50 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A client's lease on life. Its id is the index of the entry that created it; <see cref="DueItem.DueUs"/> is its
-/// deadline, which only moves away. All that it holds and waits for ends with it.
+/// A client's session. Its ID is the index of the entry that created it, and <see cref="DueItem.DueUs"/> is its
+/// deadline, which only increases. All of its grants and waits end with it.
 /// </summary>
 internal sealed class Session(long id) : DueItem(id)
 {
     public required long TtlUs { get; init; }
 
-    /// <summary>Repeats of its creation are known by this; null: it had none.</summary>
+    /// <summary>
+    /// The nonce that identifies retries of the session's creation, or <see langword="null"/> if it had none.
+    /// </summary>
     public required UInt128? Nonce { get; init; }
 
     public required string Metadata { get; init; }
 
-    /// <summary>As it has asked last: a client may show another token in the middle of a session, with other groups.</summary>
+    /// <summary>
+    /// The owner as of the last request. A client can switch to a token with different groups during a session.
+    /// </summary>
     public required Principal Owner { get; set; }
 
     public required long CreatedUs { get; init; }
 
     /// <summary>
-    /// The index of the latest entry in which one of its holdings ended against its will, or its release was asked for;
-    /// its own id: there was none.
+    /// The index of the latest entry that ended one of the session's grants involuntarily or requested a release. It
+    /// equals the session's ID if there was none.
     /// </summary>
     public long NoticeIndex { get; set; } = id;
 
     public RequestTable Requests { get; } = new();
 
-    /// <summary>In the order of their entries.</summary>
+    /// <summary>The waiting claims in log order.</summary>
     public LinkedList<Claim> Waits { get; } = new();
 
-    /// <summary>In no order that anything may depend on: a snapshot does not keep it.</summary>
+    /// <summary>The granted claims. Nothing must depend on their order, because snapshots do not preserve it.</summary>
     public LinkedList<Claim> Holdings { get; } = new();
 
-    /// <summary>Resources that it holds and waits for; one that it has several times counts as often.</summary>
+    /// <summary>
+    /// The number of resources that the session holds or waits for. A resource counts once per claim.
+    /// </summary>
     public int ResourceCount { get; set; }
 
-    /// <summary>Null: it has followed none so far.</summary>
+    /// <summary>The session's jobs, or <see langword="null"/> if it has never followed one.</summary>
     public SessionJobs? Jobs { get; set; }
 
-    /// <summary>All that it holds now, in the order of the entries: the same on every replica.</summary>
+    /// <summary>Returns the granted claims in log order, which is the same on every replica.</summary>
     public Claim[] HoldingsInOrder()
     {
         Claim[] holdings = [.. Holdings];
@@ -52,7 +58,7 @@ internal sealed class Session(long id) : DueItem(id)
     public Claim? FindClaimByEntry(long entryIndex) =>
         Find(Waits, entryIndex, byRequest: false) ?? Find(Holdings, entryIndex, byRequest: false);
 
-    /// <summary>The holding that the request has entered again.</summary>
+    /// <summary>Returns the grant that a request reentered.</summary>
     public ClaimPart? FindReentry(long requestId)
     {
         for (LinkedListNode<Claim>? node = Holdings.First; node is not null; node = node.Next)
@@ -79,13 +85,15 @@ internal sealed class Session(long id) : DueItem(id)
         return false;
     }
 
-    /// <summary>Its first holding of the resource, in the order of acquires; null: it holds none.</summary>
+    /// <summary>
+    /// Returns the session's earliest grant of a resource, or <see langword="null"/> if it holds none.
+    /// </summary>
     public ClaimPart? FirstHoldingOf(Resource resource) => HoldingsOf(resource).MinBy(part => part.Claim.Id);
 
-    /// <summary>In no order that is part of the state.</summary>
+    /// <summary>Returns the session's grants of a resource. Their order is not part of the replicated state.</summary>
     public IEnumerable<ClaimPart> HoldingsOf(Resource resource)
     {
-        // Either list may be the long one.
+        // Scan the shorter list, because either can be long.
         if (resource.Holders.Count <= Holdings.Count)
         {
             for (LinkedListNode<ClaimPart>? node = resource.Holders.First; node is not null; node = node.Next)

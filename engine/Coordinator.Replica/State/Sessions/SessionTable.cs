@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The live sessions, by id and by the nonce of their creation. Invariant: each is in the due heap, so that none
-/// outlives its deadline.
+/// The live sessions, indexed by ID and by creation nonce. Every session is in the deadline heap, so none outlives its
+/// deadline.
 /// </summary>
 internal sealed class SessionTable(StateSettings settings, DueHeap due, QuotaLedger quotas, StateSize size)
 {
@@ -20,13 +20,16 @@ internal sealed class SessionTable(StateSettings settings, DueHeap due, QuotaLed
 
     public bool KnowsNonce(UInt128 nonce) => _byNonce.TryGet(nonce, out _);
 
-    /// <summary>The live session that was made with the same nonce; null: there is none, or no nonce.</summary>
+    /// <summary>
+    /// Returns the live session that was created with the same nonce, or <see langword="null"/> if there is none or the
+    /// request has no nonce.
+    /// </summary>
     public Session? FindRepeated(CreateSession create) =>
         NonceOf(create) is { } nonce && _byNonce.TryGet(nonce, out Session? live) ? live : null;
 
     /// <summary>
-    /// A new session, or with the nonce of a live one that one again. A repeat is also a sign of life: its client counts
-    /// the TTL from when it sent this request, not the first, so the deadline must follow.
+    /// Creates a session. A retry with the nonce of a live session renews and returns that session, because the client
+    /// counts the TTL from when it sent this attempt.
     /// </summary>
     public CommandResult Create(Command command, Principal owner, in ApplyContext context)
     {
@@ -51,7 +54,10 @@ internal sealed class SessionTable(StateSettings settings, DueHeap due, QuotaLed
         return Created(session);
     }
 
-    /// <summary>Extends what lives and ignores the rest: the entry gathers sessions of many clients.</summary>
+    /// <summary>
+    /// Extends the live sessions in a batch and ignores the others, because one entry combines the keep-alives of many
+    /// clients.
+    /// </summary>
     public void KeepAlive(KeepAlive keepAlive)
     {
         foreach (long sessionId in keepAlive.SessionIds)
@@ -61,7 +67,7 @@ internal sealed class SessionTable(StateSettings settings, DueHeap due, QuotaLed
         }
     }
 
-    /// <summary>Of all sessions; 0: there is none.</summary>
+    /// <summary>Returns the latest log time at which any session was renewed, or 0 if there are no sessions.</summary>
     public long LastKeptAliveUs()
     {
         long last = 0;

@@ -4,20 +4,22 @@ using Coordinator.Raft;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A state as it was at one index, to be written as a snapshot by another thread while the state goes on. Sessions and what
-/// they hold are bytes already; the results of their requests and the configuration, which can be large, are shared with the
-/// state and never change here.
+/// The state at one index, which another thread can write as a snapshot while the live state changes.
 /// </summary>
+/// <remarks>
+/// Sessions and grants are already serialized. Request results and the configuration can be large, so they are shared
+/// with the live state and are immutable.
+/// </remarks>
 public sealed class FrozenState
 {
     private const int PieceBytes = 256 * 1024;
 
     private readonly ArrayBufferWriter<byte> _beginning;
 
-    // Each belongs before the byte of the beginning at that place.
+    // Each block of results is inserted at its offset in the serialized beginning.
     private readonly List<(int At, ReadOnlyMemory<StoredRequest> Results)> _results = [];
 
-    // Likewise, all of them behind the results.
+    // The large lists are inserted in the same way. They all come after the results.
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
     private readonly SortedBlocks<string, ConfigRecord, OrdinalOrder> _records;
     private readonly ConfigChange[] _changes;
@@ -50,15 +52,18 @@ public sealed class FrozenState
 
     public ConfState ConfState { get; }
 
-    /// <summary>Of what was written when it was made.</summary>
+    /// <summary>The number of bytes that were serialized when the state was frozen.</summary>
     public int BeginningBytes => _beginning.WrittenCount;
 
-    /// <summary>The bytes that <see cref="CoordinationState.WriteSnapshot"/> would have written then.</summary>
+    /// <summary>
+    /// Writes the bytes that <see cref="CoordinationState.WriteSnapshot"/> would have written when the state was
+    /// frozen.
+    /// </summary>
     public void WriteSnapshot(IBufferWriter<byte> output) => WriteAll(output);
 
     /// <summary>
-    /// The same bytes, in pieces of one size but the last: for a state of any size it takes no more memory than two of them. Each is
-    /// valid until the next is asked for.
+    /// Returns the snapshot in chunks of equal size, except for the last. It needs memory for only about two chunks.
+    /// Each chunk is valid only until the next one is requested.
     /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> InPieces(int bytes)
     {
@@ -88,7 +93,8 @@ public sealed class FrozenState
         return writer;
     }
 
-    /// <returns>After each part, whether it was the last.</returns>
+    /// <summary>Writes the snapshot incrementally.</summary>
+    /// <returns>A sequence that yields after each part, with <see langword="true"/> for the last part.</returns>
     private IEnumerable<bool> WriteParts(SnapshotWriter writer)
     {
         int written = 0;
@@ -125,8 +131,8 @@ public sealed class FrozenState
         yield return true;
     }
 
-    /// <summary>The next piece of the beginning, up to a place in it.</summary>
-    /// <returns>False: it was written that far already.</returns>
+    /// <summary>Writes the next piece of the serialized beginning, up to an offset.</summary>
+    /// <returns><see langword="false"/> if that offset was already reached.</returns>
     private bool WriteBeginning(SnapshotWriter writer, ref int written, int until)
     {
         int piece = Math.Min(PieceBytes, until - written);

@@ -1,13 +1,15 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A part of the state of which there can be very much. Nobody waits for all of it: a comparison takes a hash that was kept up to date, and a
-/// snapshot is written of it later, by another thread.
+/// A part of the state that can be very large, and that must not block the replica. State comparisons use an
+/// incrementally maintained hash, and another thread writes the snapshot later.
 /// </summary>
 internal interface ILargeList
 {
     ulong Hash { get; }
 
-    /// <summary>Each writes a piece of what is there now, in order, whatever is added or goes meanwhile.</summary>
+    /// <summary>
+    /// Returns actions that write the current contents piece by piece, in order, regardless of later changes.
+    /// </summary>
     IReadOnlyList<Action<SnapshotWriter>> Share();
 }

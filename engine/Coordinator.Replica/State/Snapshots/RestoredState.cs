@@ -2,20 +2,23 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// A group made anew from what another one was (rule 19). Invariant: its first index and its revision are above all that
-/// the other one can have given out, everything before is compacted, and nothing is granted until whoever held something
-/// in the other one must have noticed.
-/// </summary>
+/// <summary>Creates the state of a new group from a saved state (rule 19).</summary>
+/// <remarks>
+/// The first index and revision are above any that the old group can have issued, and all earlier history is compacted.
+/// Nothing is granted until the old group's holders must have detected their loss.
+/// </remarks>
 public static class RestoredState
 {
-    /// <summary>Room for more entries than a group will ever have.</summary>
+    /// <summary>The highest allowed start index. It leaves room for more entries than a group will ever have.</summary>
     public const long StartMax = long.MaxValue / 2;
 
-    /// <param name="saved">Stays as it is; both share their records, which nobody changes.</param>
-    /// <param name="membership">Of the new group: another cluster, other storage.</param>
-    /// <param name="start">The first index and the revision of the new group.</param>
-    /// <param name="holdBackUs">For how long nothing is granted, in log time.</param>
+    /// <summary>Creates a restored state without configuration history.</summary>
+    /// <param name="saved">The saved state, which is not modified. Both states share its immutable records.</param>
+    /// <param name="membership">
+    /// The membership of the new group, with a different cluster and different storage.
+    /// </param>
+    /// <param name="start">The first index and revision of the new group.</param>
+    /// <param name="holdBackUs">The grace period during which nothing is granted, in log time.</param>
     public static CoordinationState Of(
         CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
         Create(saved, membership, start, term, holdBackUs, keepsHistory: false);
@@ -36,7 +39,7 @@ public static class RestoredState
         if (start <= Math.Max(saved.AppliedIndex, saved.Revision) || start > StartMax)
         {
             throw new ArgumentOutOfRangeException(
-                nameof(start), start, $"Not between {Math.Max(saved.AppliedIndex, saved.Revision) + 1} and {StartMax}.");
+                nameof(start), start, $"The value must be between {Math.Max(saved.AppliedIndex, saved.Revision) + 1} and {StartMax}.");
         }
         var state = new CoordinationState(saved.Settings, membership, new StateOrigin
         {
@@ -52,7 +55,7 @@ public static class RestoredState
         SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = saved.Config.Records.All();
         while (records.MoveNext())
         {
-            // What is bound to a session ends with it.
+            // Keys that are bound to a session end with that session.
             if (records.Current.SessionId == 0 || keepsHistory)
                 state.Config.Restore(records.Key, records.Current);
         }
@@ -61,7 +64,7 @@ public static class RestoredState
         state.ForcedReleases.StartAt(saved.ForcedReleases.FirstNumber);
         foreach (ForcedReleaseRecord record in saved.ForcedReleases.Records)
             state.ForcedReleases.Add(record);
-        // Who may do what holds for the data, wherever it is.
+        // The access policy and tokens belong to the data, so they are restored with it.
         state.Access.Replace(saved.Access.Policy);
         foreach (AccessToken token in saved.AccessTokens.ById.All())
             state.AccessTokens.Add(token);

@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The part of a snapshot behind the forced releases, from the level on that knows rights: the access policy, the tokens, the audit
-/// log.
+/// The snapshot section with the access policy, access tokens and audit log. It follows the forced releases, and exists
+/// from the feature level for access control.
 /// </summary>
 internal static class SnapshotAccess
 {
@@ -39,13 +39,13 @@ internal static class SnapshotAccess
         if (state.FeatureLevel >= FeatureLevels.Quotas)
             SnapshotQuotas.Read(policy, reader);
         if (AccessRules.Check(policy) is { } problem)
-            reader.Fail($"the access policy: {problem.Message}");
+            reader.Fail($"the access policy is invalid: {problem.Message}");
         state.Access.Replace(policy);
         ReadTokens(state, reader);
         ReadAudit(state, reader);
     }
 
-    /// <summary>An owner; before that level only a name.</summary>
+    /// <summary>Writes an owner. Below the feature level for access control, only the name is written.</summary>
     public static void Write(Principal principal, int level, SnapshotWriter writer)
     {
         writer.Text(principal.Name);
@@ -93,7 +93,7 @@ internal static class SnapshotAccess
         {
             Enabled = reader.Flag("whether the access policy is enabled"),
             Version = reader.Int64("the access policy's version", 0, long.MaxValue),
-            AuditKept = reader.Count("how much the audit log keeps", AccessRules.AuditKeptMax),
+            AuditKept = reader.Count("the audit log's retention limit", AccessRules.AuditKeptMax),
         };
         int roles = reader.Count("the number of roles", AccessRules.RolesMax);
         for (int i = 0; i < roles; i++)
@@ -106,7 +106,7 @@ internal static class SnapshotAccess
                 Role = StateSnapshot.ReadLabel(reader, "a binding's role"),
                 Identities = { ReadTexts(reader, "a bound identity", AccessRules.BoundMax) },
                 Groups = { ReadTexts(reader, "a bound group", AccessRules.BoundMax) },
-                Everybody = reader.Flag("whether everybody is bound"),
+                Everybody = reader.Flag("whether a binding applies to all callers"),
             });
         }
         return policy;
@@ -161,15 +161,15 @@ internal static class SnapshotAccess
         for (int i = 0; i < count; i++)
         {
             var token = new AccessToken(
-                reader.Int64("a token's id", previousId + 1, state.AppliedIndex),
+                reader.Int64("a token's ID", previousId + 1, state.AppliedIndex),
                 ReadHash(reader),
                 StateSnapshot.ReadLabel(reader, "a token's identity"),
                 ReadTexts(reader, "a token's group", AccessRules.GroupsMax),
-                reader.Int64("a token's creation", 0, long.MaxValue),
-                reader.Int64("a token's end", 0, long.MaxValue),
-                StateSnapshot.ReadLabel(reader, "who made a token"),
+                reader.Int64("a token's creation time", 0, long.MaxValue),
+                reader.Int64("a token's expiration time", 0, long.MaxValue),
+                StateSnapshot.ReadLabel(reader, "a token's creator"),
                 StateSnapshot.ReadLabel(reader, "a token's note"));
-            reader.Require(state.AccessTokens.Find(token.Hash) is null, "two tokens have one hash.");
+            reader.Require(state.AccessTokens.Find(token.Hash) is null, "two access tokens have the same hash.");
             state.AccessTokens.Add(token);
             previousId = token.Id;
         }
@@ -194,7 +194,7 @@ internal static class SnapshotAccess
 
     private static void ReadAudit(CoordinationState state, SnapshotReader reader)
     {
-        long number = reader.Int64("the first audit record", 1, long.MaxValue - int.MaxValue);
+        long number = reader.Int64("the number of the first audit record", 1, long.MaxValue - int.MaxValue);
         ByteString lastHash = ByteString.CopyFrom(reader.Bytes("the audit log's hash", AccessRules.HashBytes));
         int count = reader.Count("the number of audit records", AccessRules.AuditKeptMax);
         state.Audit.StartAt(number, lastHash);
@@ -202,8 +202,8 @@ internal static class SnapshotAccess
         {
             state.Audit.Restore(new AuditEntry(
                 number + i,
-                reader.Int64("an audit record's entry", 1, state.AppliedIndex),
-                reader.Int64("an audit record's time", 0, state.LogTimeUs),
+                reader.Int64("an audit record's log index", 1, state.AppliedIndex),
+                reader.Int64("an audit record's log time", 0, state.LogTimeUs),
                 StateSnapshot.ReadLabel(reader, "an audit record's caller"),
                 StateSnapshot.ReadLabel(reader, "an audit record's address"),
                 new AuditedChange(
@@ -212,10 +212,10 @@ internal static class SnapshotAccess
                     reader.Int64("an audit record's old version", 0, long.MaxValue),
                     reader.Int64("an audit record's new version", 0, long.MaxValue)),
                 ReadHash(reader),
-                StateSnapshot.ReadTimeOfDay(state, reader, "an audit record's time of day"),
-                state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshot.ReadLabel(reader, "an audit record's session") : ""));
+                StateSnapshot.ReadTimeOfDay(state, reader, "an audit record's wall-clock time"),
+                state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshot.ReadLabel(reader, "an audit record's session metadata") : ""));
         }
-        reader.Require(state.Audit.LastHash.Equals(lastHash), "the last audit record has not the audit log's hash.");
+        reader.Require(state.Audit.LastHash.Equals(lastHash), "the hash of the last audit record does not match the audit log's hash.");
     }
 
     public static void Write(IReadOnlyList<string> texts, SnapshotWriter writer)
@@ -227,7 +227,7 @@ internal static class SnapshotAccess
 
     public static string[] ReadTexts(SnapshotReader reader, string field, int max)
     {
-        string[] texts = new string[reader.Count($"{field}: how many", max)];
+        string[] texts = new string[reader.Count($"the length of the list that contains {field}", max)];
         for (int i = 0; i < texts.Length; i++)
             texts[i] = StateSnapshot.ReadLabel(reader, field);
         return texts;

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The part of a snapshot behind the holdings: the forced releases that are kept, oldest first.</summary>
+/// <summary>The snapshot section with the retained forced releases, oldest first. It follows the grants.</summary>
 internal static class SnapshotAudit
 {
     public static void Write(AuditTrail trail, int level, SnapshotWriter writer)
@@ -29,7 +29,7 @@ internal static class SnapshotAudit
 
     public static void Read(CoordinationState state, SnapshotReader reader)
     {
-        state.ForcedReleases.StartAt(reader.Int64("the first forced release", 1, long.MaxValue - int.MaxValue));
+        state.ForcedReleases.StartAt(reader.Int64("the number of the first forced release", 1, long.MaxValue - int.MaxValue));
         int count = reader.Count("the number of forced releases", state.Settings.ForcedReleasesKept);
         long previous = 0;
         for (int i = 0; i < count; i++)
@@ -43,10 +43,10 @@ internal static class SnapshotAudit
 
     private static ForcedReleaseRecord ReadRecord(CoordinationState state, SnapshotReader reader)
     {
-        long entryIndex = reader.Int64("a forced release's entry", 1, state.AppliedIndex);
-        long atUs = reader.Int64("a forced release's time", 0, state.LogTimeUs);
+        long entryIndex = reader.Int64("a forced release's log index", 1, state.AppliedIndex);
+        long atUs = reader.Int64("a forced release's log time", 0, state.LogTimeUs);
         var kind = (HoldingKind)reader.Byte("a forced release's kind");
-        reader.Require(Enum.IsDefined(kind), $"{(int)kind} is no kind of resource.");
+        reader.Require(Enum.IsDefined(kind), $"{(int)kind} is not a valid resource kind.");
         return new ForcedReleaseRecord
         {
             EntryIndex = entryIndex,
@@ -58,8 +58,8 @@ internal static class SnapshotAudit
             Label = StateSnapshot.ReadLabel(reader, "a forced release's label"),
             Caller = StateSnapshot.ReadLabel(reader, "a forced release's caller"),
             Reason = StateSnapshot.ReadLabel(reader, "a forced release's reason"),
-            UnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a forced release's time of day"),
-            SessionMetadata = state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshot.ReadLabel(reader, "what a forced session said of itself") : "",
+            UnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a forced release's wall-clock time"),
+            SessionMetadata = state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshot.ReadLabel(reader, "a forced release's session metadata") : "",
         };
     }
 }

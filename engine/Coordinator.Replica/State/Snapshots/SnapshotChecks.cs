@@ -1,6 +1,6 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>What the holdings of a snapshot must be together, once all of them have been read.</summary>
+/// <summary>Checks the consistency of a snapshot's grants and waits after all of them have been read.</summary>
 internal static class SnapshotChecks
 {
     public static void Check(CoordinationState state, SnapshotReader reader)
@@ -11,7 +11,7 @@ internal static class SnapshotChecks
                 CheckResource(state, reader, resource);
         }
         if (state.Holdings.LeaseCount > state.Settings.LeasesMax)
-            reader.Fail($"there are {state.Holdings.LeaseCount} leases.");
+            reader.Fail($"the lease count {state.Holdings.LeaseCount} exceeds the limit.");
         foreach (Session session in state.Sessions.ById.All())
             CheckSession(state, reader, session);
     }
@@ -19,27 +19,28 @@ internal static class SnapshotChecks
     private static void CheckResource(CoordinationState state, SnapshotReader reader, Resource resource)
     {
         if (resource.IsForgettable)
-            reader.Fail($"nobody wants {resource.Kind} '{resource.Name}'.");
+            reader.Fail($"{resource.Kind} '{resource.Name}' has no holders, waiters or lock delay.");
         if (resource.IsIdle && resource.Limit != 0)
-            reader.Fail($"semaphore '{resource.Name}' has a limit that nobody set.");
+            reader.Fail($"semaphore '{resource.Name}' has a limit but no holders or waiters.");
         if (state.Holdings.HasOverlooked(resource))
-            reader.Fail($"somebody waits for {resource.Kind} '{resource.Name}', which is free.");
+            reader.Fail($"a request is waiting for {resource.Kind} '{resource.Name}', which is free.");
         if (resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && upgrade.Session!.FirstHoldingOf(resource) is not { Mode: HoldingMode.Shared or HoldingMode.Upgradeable })
         {
-            reader.Fail($"session {upgrade.Session.Id} upgrades '{resource.Name}', which it does not hold shared.");
+            reader.Fail($"session {upgrade.Session.Id} is upgrading '{resource.Name}' but does not hold it in shared mode.");
         }
         if (resource is { Upgradeable: { } right, Queue.First.Value.Claim: { IsUpgrade: true } wait } && right.Claim.Session != wait.Session)
-            reader.Fail($"session {wait.Session!.Id} upgrades '{resource.Name}', and session {right.Claim.Session!.Id} has the right to.");
+            reader.Fail($"session {wait.Session!.Id} is upgrading '{resource.Name}', but session {right.Claim.Session!.Id} holds the upgradeable lock.");
     }
 
-    // Each session has room for what it holds and waits for, and its table and the queues know the same waits.
+    // Checks that a session is within its resource limit, and that its request table and the queues contain the same
+    // waits.
     private static void CheckSession(CoordinationState state, SnapshotReader reader, Session session)
     {
-        // An upgrade that waits will take the place of its holding.
+        // A waiting upgrade will replace its shared grant, so it does not count.
         int upgrades = state.FeatureLevel >= FeatureLevels.HoldsApart ? session.Waits.Count(wait => wait.IsUpgrade) : 0;
         if (session.ResourceCount - upgrades > state.Settings.HoldingsPerSession)
-            reader.Fail($"session {session.Id} holds and waits for {session.ResourceCount} resources.");
+            reader.Fail($"session {session.Id} holds or waits for {session.ResourceCount} resources, which exceeds the limit.");
         int waitsInTable = 0;
         foreach (ref readonly StoredRequest request in session.Requests.Items)
             waitsInTable += request.WaitIndex != 0 ? 1 : 0;
@@ -48,10 +49,10 @@ internal static class SnapshotChecks
             if (wait.RequestId == 0 || wait.RequestId < session.Requests.AnsweredBelow)
                 continue;
             if (!session.Requests.TryGet(wait.RequestId, out StoredRequest stored) || stored.WaitIndex != wait.Id)
-                reader.Fail($"the wait of entry {wait.Id} is unknown to its session.");
+                reader.Fail($"the wait of entry {wait.Id} is missing from its session's request table.");
             waitsInTable--;
         }
         if (waitsInTable != 0)
-            reader.Fail($"a request of session {session.Id} waits in no queue.");
+            reader.Fail($"a waiting request of session {session.Id} is not in any queue.");
     }
 }

@@ -2,10 +2,13 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>One claim of a snapshot: who, since when, until when, and its part in each resource.</summary>
+/// <summary>Serializes one claim, with its session or lease, its times and its part in each resource.</summary>
 internal static class SnapshotClaim
 {
-    /// <summary>Lowering a limit takes nobody's permits, so there may be more of them than it says.</summary>
+    /// <summary>
+    /// Returns the maximum number of held permits. It can exceed the semaphore's limit, because lowering a limit
+    /// revokes no permits.
+    /// </summary>
     public static int PermitsHeldMax(CoordinationState state, Resource resource) =>
         resource.Kind == HoldingKind.Semaphore && state.FeatureLevel >= FeatureLevels.LimitChanges
             ? Limits.PermitsMax
@@ -46,40 +49,40 @@ internal static class SnapshotClaim
 
     public static Claim Read(CoordinationState state, SnapshotReader reader)
     {
-        long id = reader.Int64("a claim's entry", 1, state.AppliedIndex);
+        long id = reader.Int64("a claim's log index", 1, state.AppliedIndex);
         long sessionId = reader.Int64("a claim's session", 0, state.AppliedIndex);
         Session? session = state.Sessions.Find(sessionId);
         if (sessionId != 0 && session is null)
-            reader.Fail($"entry {id} claims for session {sessionId}, which is not there.");
+            reader.Fail($"the claim of entry {id} belongs to session {sessionId}, which does not exist.");
         var claim = new Claim(id, session)
         {
             Lease = session is null ? ReadLease(state, reader) : null,
-            RequestId = reader.Int64("a claim's request id", 0, session is null ? 0 : long.MaxValue),
+            RequestId = reader.Int64("a claim's request ID", 0, session is null ? 0 : long.MaxValue),
             Label = StateSnapshot.ReadLabel(reader, "a claim's label"),
-            TraceId = StateSnapshot.ReadLabel(reader, "a claim's trace id"),
+            TraceId = StateSnapshot.ReadLabel(reader, "a claim's trace ID"),
             Value = StateSnapshot.ReadLabel(reader, "a claim's value"),
-            SinceUs = reader.Int64("a claim's time", 0, state.LogTimeUs),
-            DueUs = reader.Int64("the end of a claim", state.LogTimeUs, long.MaxValue),
-            MaxHoldUs = reader.Int64("a maximum hold", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond),
+            SinceUs = reader.Int64("a claim's start time", 0, state.LogTimeUs),
+            DueUs = reader.Int64("a claim's deadline", state.LogTimeUs, long.MaxValue),
+            MaxHoldUs = reader.Int64("a maximum hold time", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond),
             LockDelayUs = reader.Int64("a lock delay", 0, Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond),
             IsUpgrade = reader.Flag("whether a claim is an upgrade"),
             IsConcurrent = reader.Flag("whether a claim is concurrent"),
-            IsKept = state.FeatureLevel >= FeatureLevels.KeptLocks && reader.Flag("whether a claim is kept"),
+            IsKept = state.FeatureLevel >= FeatureLevels.KeptLocks && reader.Flag("whether a claim is cached"),
             WasUpgradeable = state.FeatureLevel >= FeatureLevels.UpgradeableLocks && reader.Flag("whether a claim was upgradeable"),
             UpgradedRequestId = state.FeatureLevel >= FeatureLevels.HoldsApart ? reader.Int64("an upgraded request", 0, long.MaxValue) : 0,
             AtLeastUs = state.FeatureLevel >= FeatureLevels.LeastHolds
-                ? reader.Int64("a least hold", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond)
+                ? reader.Int64("a minimum hold time", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond)
                 : 0,
-            GrantedUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "when a claim was granted"),
+            GrantedUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a claim's grant time"),
         };
         claim.Token = reader.Int64("a token", 0, state.AppliedIndex);
         if (!claim.IsHolding && claim.GrantedUnixMs != 0)
-            reader.Fail($"entry {id} was granted and waits.");
+            reader.Fail($"the claim of entry {id} is waiting but has a grant time.");
         if (claim.IsHolding && claim.Token < id)
-            reader.Fail($"entry {id} was granted by entry {claim.Token}, before it.");
+            reader.Fail($"the claim of entry {id} was granted by the earlier entry {claim.Token}.");
         claim.UpgradedFrom = reader.Int64("the token before an upgrade", 0, claim.IsUpgrade ? claim.Token : 0);
         reader.Require(
-            !claim.WasUpgradeable || (claim.IsUpgrade && claim.IsHolding), $"the claim of entry {id} was upgradeable and is no upgrade.");
+            !claim.WasUpgradeable || (claim.IsUpgrade && claim.IsHolding), $"the claim of entry {id} is marked as formerly upgradeable but is not a granted upgrade.");
         ReadParts(state, reader, claim);
         return claim;
     }
@@ -99,7 +102,7 @@ internal static class SnapshotClaim
         long ttlUs = reader.Int64("a lease's TTL", CommandRules.TtlMinUs, CommandRules.TtlMaxUs);
         UInt128? nonce = reader.Flag("whether a lease has a nonce") ? reader.UInt128("a nonce") : null;
         if (nonce is { } known && state.Holdings.KnowsLeaseNonce(known))
-            reader.Fail("two leases have one nonce.");
+            reader.Fail("two leases have the same nonce.");
         return new LeaseTerms(
             ttlUs, nonce,
             state.FeatureLevel >= FeatureLevels.AccessRights
@@ -142,21 +145,21 @@ internal static class SnapshotClaim
         {
             ClaimPart part = ReadPart(state, reader, claim);
             foreach (ClaimPart other in claim.Parts)
-                reader.Require(!ReferenceEquals(other.Resource, part.Resource), "a claim names a resource twice.");
+                reader.Require(!ReferenceEquals(other.Resource, part.Resource), "a claim lists a resource twice.");
             claim.Parts.Add(part);
         }
-        reader.Require(count > 0, $"the claim of entry {claim.Id} is to nothing.");
+        reader.Require(count > 0, $"the claim of entry {claim.Id} has no resources.");
         bool isAlone = claim.IsUpgrade || claim.Lease is not null || claim.Parts[0].Resource.Kind is HoldingKind.Election;
-        reader.Require(!isAlone || count == 1, $"the claim of entry {claim.Id} is to several, and may be to one alone.");
+        reader.Require(!isAlone || count == 1, $"the claim of entry {claim.Id} has several resources, but an upgrade, lease or election can have only one.");
         reader.Require(
             (claim.Lease is null) == (claim.Parts[0].Resource.Kind != HoldingKind.Lease),
-            $"the claim of entry {claim.Id} is a lease and is none.");
+            $"the claim of entry {claim.Id} has lease terms that do not match its resource kind.");
     }
 
     private static ClaimPart ReadPart(CoordinationState state, SnapshotReader reader, Claim claim)
     {
         var kind = (HoldingKind)reader.Byte("a resource's kind");
-        reader.Require(Enum.IsDefined(kind), $"{(int)kind} is no kind of resource.");
+        reader.Require(Enum.IsDefined(kind), $"{(int)kind} is not a valid resource kind.");
         string name = reader.Text("a resource's name");
         var mode = (HoldingMode)reader.Byte("a mode");
         bool isOfKind = kind switch
@@ -166,23 +169,23 @@ internal static class SnapshotClaim
                 || (mode == HoldingMode.Upgradeable && state.FeatureLevel >= FeatureLevels.UpgradeableLocks),
             _ => mode == HoldingMode.Exclusive,
         };
-        reader.Require(isOfKind, $"a {kind} is not held in mode {(int)mode}.");
+        reader.Require(isOfKind, $"mode {(int)mode} is not valid for the resource kind {kind}.");
         if (state.Holdings.Find(kind, name) is not { } resource)
         {
-            reader.Fail($"entry {claim.Id} claims {kind} '{name}', which is not there.");
+            reader.Fail($"the claim of entry {claim.Id} refers to {kind} '{name}', which does not exist.");
             return null!;
         }
         int permits = reader.Count("permits", claim.IsHolding ? PermitsHeldMax(state, resource) : resource.Limit);
-        reader.Require((permits > 0) == (mode == HoldingMode.Permits), $"{permits} permits of {kind} '{name}' are none.");
+        reader.Require((permits > 0) == (mode == HoldingMode.Permits), $"the permit count {permits} is not valid for {kind} '{name}'.");
         var part = new ClaimPart(claim, resource, mode, permits)
         {
-            Floor = reader.Int64("a floor", claim.IsHolding ? 1 : 0, claim.Token),
+            Floor = reader.Int64("a token floor", claim.IsHolding ? 1 : 0, claim.Token),
         };
         ReadReentries(state, reader, part);
-        if (reader.Flag("whether a holder was asked to let go"))
+        if (reader.Flag("whether a release was requested"))
         {
             part.Asked = new AskedToRelease(
-                StateSnapshot.ReadLabel(reader, "a reason"), reader.Int64("the time of a reason", 0, state.LogTimeUs));
+                StateSnapshot.ReadLabel(reader, "the reason for a release request"), reader.Int64("the time of a release request", 0, state.LogTimeUs));
         }
         return part;
     }
@@ -191,16 +194,16 @@ internal static class SnapshotClaim
     {
         bool canReenter = part.Claim.IsHolding && part.Resource.Kind == HoldingKind.Lock;
         bool isApart = state.FeatureLevel >= FeatureLevels.HoldsApart;
-        part.IsOwnOver = isApart && reader.Flag("whether an acquire's own hold is over");
+        part.IsOwnOver = isApart && reader.Flag("whether an acquire's own hold has ended");
         part.IsOwnShared = isApart && reader.Flag("whether an acquire's own hold is shared");
-        int count = reader.Count("a number of re-entries", canReenter ? state.Settings.ReentriesPerHolding - (part.IsOwnOver ? 0 : 1) : 0);
+        int count = reader.Count("a number of reentrant holds", canReenter ? state.Settings.ReentriesPerHolding - (part.IsOwnOver ? 0 : 1) : 0);
         for (int i = 0; i < count; i++)
         {
-            long requestId = reader.Int64("a re-entry", 0, long.MaxValue);
-            bool isShared = isApart && reader.Flag("whether a re-entry is shared");
-            long endsUs = state.FeatureLevel >= FeatureLevels.HoldTimesApart ? reader.Int64("the end of a re-entry", 0, long.MaxValue) : 0;
+            long requestId = reader.Int64("a reentrant hold's request ID", 0, long.MaxValue);
+            bool isShared = isApart && reader.Flag("whether a reentrant hold is shared");
+            long endsUs = state.FeatureLevel >= FeatureLevels.HoldTimesApart ? reader.Int64("a reentrant hold's deadline", 0, long.MaxValue) : 0;
             (part.Reentries ??= []).Add(new Reentry(requestId, isShared, endsUs));
         }
-        reader.Require(part.Holds > 0, $"entry {part.Claim.Id} holds {part.Resource.Kind} '{part.Resource.Name}' for nobody.");
+        reader.Require(part.Holds > 0, $"the claim of entry {part.Claim.Id} has no holds on {part.Resource.Kind} '{part.Resource.Name}'.");
     }
 }

@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The last part of a snapshot but one: keys in ordinal order.</summary>
+/// <summary>The second-to-last snapshot section, which contains the keys in ordinal order.</summary>
 internal static class SnapshotConfig
 {
     public static void Write(string key, ConfigRecord record, int level, SnapshotWriter writer)
@@ -46,28 +46,28 @@ internal static class SnapshotConfig
     public static ConfigRecord ReadRecord(CoordinationState state, SnapshotReader reader)
     {
         ConfigStore store = state.Config;
-        // Copied: a value must not keep the whole snapshot in memory.
+        // Copy the value, so that it does not keep the whole snapshot buffer alive.
         ByteString value = ByteString.CopyFrom(reader.Bytes("a value", Limits.ValueBytesMax));
         string contentType = store.OneInstance(StateSnapshot.ReadLabel(reader, "a content type"));
         long version = reader.Int64("a version", 1, store.Revision);
         long created = reader.Int64("a create revision", 1, store.Revision);
         long modified = reader.Int64("a modify revision", created, store.Revision);
         long sessionId = reader.Int64("a key's session", 0, long.MaxValue);
-        long modifyUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "when a key was put");
-        // Each put takes a revision of its own.
+        long modifyUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a key's modification time");
+        // Each put creates a separate revision.
         if (version == 1 ? modified != created : version - 1 > modified - created)
-            reader.Fail($"version {version} of a key cannot lie between its create revision {created} and revision {modified}.");
-        string? owner = state.FeatureLevel >= FeatureLevels.Quotas && reader.Flag("whether a key is somebody's")
-            ? state.Access.PrincipalOf(StateSnapshot.ReadLabel(reader, "whose a key is"), [], isOperator: false).Name
+            reader.Fail($"a key cannot have version {version} with create revision {created} and modify revision {modified}.");
+        string? owner = state.FeatureLevel >= FeatureLevels.Quotas && reader.Flag("whether a key has a writer")
+            ? state.Access.PrincipalOf(StateSnapshot.ReadLabel(reader, "a key's writer"), [], isOperator: false).Name
             : null;
         return ConfigRecord.Of(value, contentType, version, created, modified, sessionId, owner, modifyUnixMs);
     }
 
     private static void RequireSession(CoordinationState state, string key, long sessionId, SnapshotReader reader)
     {
-        reader.Require(state.HasSession(sessionId), $"key '{key}' is bound to session {sessionId}, which is not there.");
+        reader.Require(state.HasSession(sessionId), $"key '{key}' is bound to session {sessionId}, which does not exist.");
         reader.Require(
             state.Config.KeysOf(sessionId).Count < state.Settings.KeysPerSession,
-            $"session {sessionId} has more keys than it may.");
+            $"session {sessionId} exceeds the limit on bound keys.");
     }
 }

@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The part of a snapshot behind the jobs, from the level on that knows it: holdings that have ended, those that lasted longer first.</summary>
+/// <summary>
+/// The snapshot section with the history of ended grants, long grants first. It follows the jobs, and exists from the
+/// feature level that records this history.
+/// </summary>
 internal static class SnapshotEnded
 {
     public static void Write(CoordinationState state, SnapshotWriter writer, Action<ILargeList> writeList)
@@ -23,10 +26,10 @@ internal static class SnapshotEnded
         if (state.FeatureLevel < FeatureLevels.TimesOfDay)
             return;
         EndedHoldings ended = state.Holdings.Ended;
-        ended.NextNumber = reader.Int64("the number of the next holding that ends", 1, long.MaxValue - 1);
+        ended.NextNumber = reader.Int64("the number of the next ended grant", 1, long.MaxValue - 1);
         foreach (EndedList list in (EndedList[])[ended.Long, ended.Short])
         {
-            int count = reader.Count("the number of ended holdings", EndedHoldings.LongKept + EndedList.BlockSize);
+            int count = reader.Count("the number of ended grants", EndedHoldings.LongKept + EndedList.BlockSize);
             long previous = 0;
             for (int i = 0; i < count; i++)
             {
@@ -34,7 +37,7 @@ internal static class SnapshotEnded
                 previous = holding.Number;
                 list.Add(holding);
             }
-            reader.Require(list.Count == count, "there are more ended holdings than are kept.");
+            reader.Require(list.Count == count, "the number of ended grants exceeds the retention limit.");
         }
     }
 
@@ -57,26 +60,26 @@ internal static class SnapshotEnded
 
     private static EndedHolding ReadHolding(CoordinationState state, SnapshotReader reader, long previous, long next)
     {
-        long number = reader.Int64("an ended holding's number", previous + 1, next - 1);
-        var kind = (HoldingKind)reader.Byte("an ended holding's kind");
-        var end = (HoldingEnd)reader.Byte("how a holding has ended");
+        long number = reader.Int64("an ended grant's number", previous + 1, next - 1);
+        var kind = (HoldingKind)reader.Byte("an ended grant's kind");
+        var end = (HoldingEnd)reader.Byte("an ended grant's end reason");
         if (!Enum.IsDefined(kind) || !Enum.IsDefined(end))
-            reader.Fail($"ended holding {number} is of no kind, or has not ended.");
+            reader.Fail($"ended grant {number} has an invalid kind or end reason.");
         return new EndedHolding
         {
             Number = number,
             Kind = kind,
             End = end,
-            IsShared = reader.Flag("whether an ended holding was shared"),
-            Permits = reader.Int32("an ended holding's permits"),
-            Name = StateSnapshot.ReadName(reader, "an ended holding's name", previous: null),
-            SessionId = reader.Int64("an ended holding's session", 0, long.MaxValue),
-            SessionMetadata = StateSnapshot.ReadLabel(reader, "an ended holding's session"),
-            Label = StateSnapshot.ReadLabel(reader, "an ended holding's label"),
-            Token = reader.Int64("an ended holding's token", 0, long.MaxValue),
-            FromUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended holding's grant"),
-            ToUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended holding's end"),
-            EndedBy = StateSnapshot.ReadLabel(reader, "who has ended a holding"),
+            IsShared = reader.Flag("whether an ended grant was shared"),
+            Permits = reader.Int32("an ended grant's permit count"),
+            Name = StateSnapshot.ReadName(reader, "an ended grant's name", previous: null),
+            SessionId = reader.Int64("an ended grant's session", 0, long.MaxValue),
+            SessionMetadata = StateSnapshot.ReadLabel(reader, "an ended grant's session metadata"),
+            Label = StateSnapshot.ReadLabel(reader, "an ended grant's label"),
+            Token = reader.Int64("an ended grant's token", 0, long.MaxValue),
+            FromUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended grant's start time"),
+            ToUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended grant's end time"),
+            EndedBy = StateSnapshot.ReadLabel(reader, "the caller that ended a grant"),
         };
     }
 }

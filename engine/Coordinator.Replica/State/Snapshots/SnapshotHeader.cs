@@ -2,10 +2,12 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The first part of a snapshot: format, feature level, limits, position in the log, membership.</summary>
+/// <summary>
+/// The first snapshot section, which contains the format, feature level, limits, log position and membership.
+/// </summary>
 internal static class SnapshotHeader
 {
-    /// <summary>"CRDS" in the order of the bytes.</summary>
+    /// <summary>The ASCII bytes "CRDS", read as a little-endian integer.</summary>
     private const int Magic = 0x53445243;
 
     private const int FormatVersion = 1;
@@ -33,7 +35,8 @@ internal static class SnapshotHeader
         writer.Int64((long)state.Hash);
         writer.Int64(state.Config.History.CompactedRevision);
         writer.Int64(state.Config.Revision);
-        // Programs that don't know it don't know the level either, and say so (rule 25).
+        // A version that does not know one of these fields does not support its level either, and reports that (rule
+        // 25).
         if (state.FeatureLevel >= FeatureLevels.GrantsHeldBack)
             writer.Int64(state.Holdings.HeldBackUntilUs);
         if (state.FeatureLevel >= FeatureLevels.OperatorsAdminister)
@@ -47,11 +50,11 @@ internal static class SnapshotHeader
         WriteMembership(state.Membership, writer);
     }
 
-    /// <summary>An empty state at the snapshot's position.</summary>
+    /// <summary>Reads the header and returns an empty state at the snapshot's position.</summary>
     public static CoordinationState Read(SnapshotReader reader)
     {
         int level = ReadFeatureLevel(reader);
-        reader.Require(level <= FeatureLevels.Known, $"feature level {level} is unknown to this program.");
+        reader.Require(level <= FeatureLevels.Known, $"feature level {level} is not supported by this version.");
         StateSettings settings = ReadSettings(reader);
         var origin = new StateOrigin
         {
@@ -63,29 +66,29 @@ internal static class SnapshotHeader
             Revision = reader.Int64("the revision", 0, long.MaxValue),
             FeatureLevel = level,
         };
-        reader.Require(origin.CompactedRevision <= origin.Revision, "the compacted revision is above the revision.");
+        reader.Require(origin.CompactedRevision <= origin.Revision, "the compacted revision is greater than the current revision.");
         long heldBackUntilUs = level >= FeatureLevels.GrantsHeldBack
-            ? reader.Int64("until when grants are held back", 0, long.MaxValue)
+            ? reader.Int64("the end of the grace period", 0, long.MaxValue)
             : 0;
         reader.Require(
-            heldBackUntilUs == 0 || heldBackUntilUs > origin.LogTimeUs, "grants are held back until a time that has passed.");
+            heldBackUntilUs == 0 || heldBackUntilUs > origin.LogTimeUs, "the end of the grace period is in the past.");
         if (level >= FeatureLevels.OperatorsAdminister)
-            settings = settings with { OperatorsAdminister = reader.Flag("whether operators alone administer") };
+            settings = settings with { OperatorsAdminister = reader.Flag("whether administration is restricted to operators") };
         TimedRevision oldest = default;
         if (level >= FeatureLevels.TimesOfDay)
         {
-            origin = origin with { UnixMs = reader.Int64("the time of day", 0, StateSnapshot.UnixMsMax) };
+            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.UnixMsMax) };
             oldest = new TimedRevision(
                 reader.Int64("the oldest revision with a time", 0, origin.Revision),
                 reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.UnixMsMax));
             reader.Require(
-                oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision, "the oldest revision with a time can't be that.");
+                oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision, "the oldest revision with a time is inconsistent with the history.");
         }
         GroupMembership membership = ReadMembership(reader);
         try
         {
             var state = new CoordinationState(settings, membership, origin);
-            reader.Require(state.Membership.Equals(membership), "the membership is not in its one form.");
+            reader.Require(state.Membership.Equals(membership), "the membership is not in canonical form.");
             if (heldBackUntilUs != 0)
                 state.Holdings.HoldBack(heldBackUntilUs);
             state.Config.History.Restore(oldest);
@@ -93,17 +96,17 @@ internal static class SnapshotHeader
         }
         catch (ArgumentException e)
         {
-            throw new InvalidDataException($"The snapshot's membership is wrong: {e.Message}", e);
+            throw new InvalidDataException($"The snapshot's membership is invalid: {e.Message}", e);
         }
     }
 
     public static int ReadFeatureLevel(SnapshotReader reader)
     {
-        reader.Require(reader.Int32("the magic number") == Magic, "it is no snapshot of a group.");
+        reader.Require(reader.Int32("the magic number") == Magic, "the data is not a group snapshot.");
         int version = reader.Int32("the format version");
-        reader.Require(version == FormatVersion, $"format version {version} is unknown to this program.");
+        reader.Require(version == FormatVersion, $"format version {version} is not supported by this version of Coordinator.");
         int level = reader.Int32("the feature level");
-        reader.Require(level >= FeatureLevels.First, $"{level} is no feature level.");
+        reader.Require(level >= FeatureLevels.First, $"{level} is not a valid feature level.");
         return level;
     }
 
@@ -125,7 +128,7 @@ internal static class SnapshotHeader
             ForcedReleasesKept = reader.Int32("ForcedReleasesKept"),
         };
         if (settings.Problem() is { } problem)
-            reader.Fail($"the limit {problem} is below 1.");
+            reader.Fail($"the limit {problem} is less than 1.");
         return settings;
     }
 
@@ -152,13 +155,13 @@ internal static class SnapshotHeader
 
     private static GroupMembership ReadMembership(SnapshotReader reader)
     {
-        Guid clusterId = reader.Guid("the cluster id");
+        Guid clusterId = reader.Guid("the cluster ID");
         int group = reader.Int32("the group");
-        var next = new PeerId(reader.Int64("the next peer id", 1, long.MaxValue));
+        var next = new PeerId(reader.Int64("the next peer ID", 1, long.MaxValue));
         var peers = new List<PeerRecord>();
         int count = reader.Count("the number of peers", int.MaxValue);
         for (int i = 0; i < count; i++)
-            peers.Add(new PeerRecord(ReadPeerId(reader), reader.Guid("a storage id"), reader.Text("a silo")));
+            peers.Add(new PeerRecord(ReadPeerId(reader), reader.Guid("a storage ID"), reader.Text("a server name")));
         var confState = new ConfState
         {
             Voters = ReadPeerIds(reader),
@@ -180,12 +183,12 @@ internal static class SnapshotHeader
     private static List<PeerId> ReadPeerIds(SnapshotReader reader)
     {
         var ids = new List<PeerId>();
-        int count = reader.Count("a number of peer ids", int.MaxValue);
+        int count = reader.Count("a number of peer IDs", int.MaxValue);
         for (int i = 0; i < count; i++)
             ids.Add(ReadPeerId(reader));
         return ids;
     }
 
-    // Below the highest number: the next peer id is above each.
-    private static PeerId ReadPeerId(SnapshotReader reader) => new(reader.Int64("a peer id", 1, long.MaxValue - 1));
+    // The maximum value is excluded, because the next peer ID must be greater than every ID.
+    private static PeerId ReadPeerId(SnapshotReader reader) => new(reader.Int64("a peer ID", 1, long.MaxValue - 1));
 }

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The last part of a snapshot: the changes that are kept, the newest first. Going back from the present, what a key was
-/// after a change is known, so that only what it was before has to be written: no value stands there twice.
+/// The last snapshot section, which contains the retained changes, newest first. In that order, each change's result is
+/// already known, so only its previous record is written and no value is stored twice.
 /// </summary>
 internal static class SnapshotHistory
 {
@@ -22,7 +22,8 @@ internal static class SnapshotHistory
     {
         ConfigStore store = state.Config;
         int count = reader.Count("the number of changes", int.MaxValue);
-        // Only asked for keys at hand. What each was before the oldest change of it that has been read.
+        // Maps each key to its record before the oldest change read so far. Used only for lookups, so its order does
+        // not matter.
         var then = new Dictionary<string, ConfigRecord?>(StringComparer.Ordinal);
         var changes = new List<ConfigChange>();
         var newer = new ConfigChange("", store.Revision + 1, state.LogTimeUs, unixMs: 0, before: null, after: null);
@@ -32,7 +33,7 @@ internal static class SnapshotHistory
             changes.Add(newer);
         }
         reader.Require(
-            newer.Revision == store.History.CompactedRevision + 1, $"the history lacks revision {newer.Revision - 1}.");
+            newer.Revision == store.History.CompactedRevision + 1, $"revision {newer.Revision - 1} is missing from the history.");
         for (int i = count - 1; i >= 0; i--)
             store.History.Add(changes[i]);
     }
@@ -43,9 +44,9 @@ internal static class SnapshotHistory
         ConfigStore store = state.Config;
         long revision = reader.Int64("a change's revision", store.History.CompactedRevision + 1, store.Revision);
         long logTimeUs = reader.Int64("a change's log time", 0, newer.LogTimeUs);
-        long unixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a change's time of day");
+        long unixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a change's wall-clock time");
         string key = StateSnapshot.ReadName(reader, "a changed key", previous: null);
-        ConfigRecord? before = reader.Flag("whether a key was there before") ? SnapshotConfig.ReadRecord(state, reader) : null;
+        ConfigRecord? before = reader.Flag("whether a key existed before a change") ? SnapshotConfig.ReadRecord(state, reader) : null;
         bool isInOrder = revision == newer.Revision
             ? logTimeUs == newer.LogTimeUs && unixMs == newer.UnixMs && string.CompareOrdinal(key, newer.Key) < 0
             : revision == newer.Revision - 1;
@@ -53,7 +54,7 @@ internal static class SnapshotHistory
             reader.Fail($"the change of '{key}' at revision {revision} is out of order.");
         ConfigRecord? after = then.TryGetValue(key, out ConfigRecord? known) ? known : store.Find(key);
         if (!Follows(before, after, revision) || (after is not null && after.ModifyUnixMs != unixMs))
-            reader.Fail($"the change of '{key}' at revision {revision} cannot be.");
+            reader.Fail($"the change of '{key}' at revision {revision} is inconsistent with the key's other records.");
         then[key] = before;
         return new ConfigChange(key, revision, logTimeUs, unixMs, before, after);
     }

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The third part of a snapshot: resources in the order of kinds and names, then claims in the order of their entries.
-/// Queues and holders follow from both.
+/// The third snapshot section, which contains the resources by kind and name, and then the claims in log order. Queues
+/// and holders are rebuilt from them.
 /// </summary>
 internal static class SnapshotHoldings
 {
@@ -18,7 +18,7 @@ internal static class SnapshotHoldings
             foreach (Resource resource in state.Holdings.Of(kind).All())
             {
                 writer.Text(resource.Name);
-                // One that is only delayed may have any limit next.
+                // A resource that has only a lock delay has no limit, because the next acquire can set any limit.
                 writer.Int32(resource.IsIdle ? 0 : resource.Limit);
                 writer.Int64(resource.Delay?.DueUs ?? 0);
             }
@@ -66,7 +66,7 @@ internal static class SnapshotHoldings
             };
             long delayUntilUs = reader.Int64("the end of a lock delay", 0, long.MaxValue);
             if (delayUntilUs != 0 && delayUntilUs < state.LogTimeUs)
-                reader.Fail($"the delay of {kind} '{previousName}' has ended.");
+                reader.Fail($"the lock delay of {kind} '{previousName}' ends in the past.");
             state.Holdings.Restore(resource, delayUntilUs);
         }
     }
@@ -74,13 +74,13 @@ internal static class SnapshotHoldings
     private static void RestoreWait(CoordinationState state, SnapshotReader reader, Claim claim)
     {
         if (claim.Session is null)
-            reader.Fail($"the lease of entry {claim.Id} waits.");
+            reader.Fail($"the lease of entry {claim.Id} is waiting, but leases cannot wait.");
         foreach (ClaimPart part in claim.Parts)
         {
             if (claim.IsUpgrade && part.Resource.Queue.First is { Value.Claim.IsUpgrade: true })
-                reader.Fail($"two holders of '{part.Resource.Name}' wait for an upgrade.");
+                reader.Fail($"two holders of '{part.Resource.Name}' are waiting for an upgrade.");
             if (part.Resource.Queue.Count >= state.Settings.WaitersPerResource)
-                reader.Fail($"too many wait for '{part.Resource.Name}'.");
+                reader.Fail($"'{part.Resource.Name}' has too many waiters.");
         }
         state.Holdings.RestoreWait(claim, state.LogTimeUs);
     }
@@ -88,7 +88,7 @@ internal static class SnapshotHoldings
     private static void RestoreHolding(CoordinationState state, SnapshotReader reader, Claim claim)
     {
         if (state.Holdings.HeldBackUntilUs != 0)
-            reader.Fail($"the claim of entry {claim.Id} was granted while grants are held back.");
+            reader.Fail($"the claim of entry {claim.Id} was granted during the grace period.");
         foreach (ClaimPart part in claim.Parts)
         {
             Resource resource = part.Resource;
@@ -101,7 +101,7 @@ internal static class SnapshotHoldings
                 _ => resource.PermitsHeld <= SnapshotClaim.PermitsHeldMax(state, resource) - part.Permits,
             };
             if (!fits)
-                reader.Fail($"{resource.Kind} '{resource.Name}' has holders that exclude each other.");
+                reader.Fail($"{resource.Kind} '{resource.Name}' has incompatible holders.");
             if (part.Mode != HoldingMode.Permits && claim.Session?.FirstHoldingOf(resource) is not null)
                 reader.Fail($"session {claim.Session.Id} holds '{resource.Name}' twice.");
         }

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The part of a snapshot behind the access policy, from the level on that knows jobs: by name, each with its runs and followers; then which ones
-/// sessions have lost the right to.
+/// The snapshot section for jobs, which follows the access section and exists from the feature level for jobs. It
+/// contains the jobs by name with their runs and followers, and then the jobs for which sessions have lost permission.
 /// </summary>
 internal static class SnapshotJobs
 {
@@ -119,39 +119,39 @@ internal static class SnapshotJobs
 
     private static Job ReadJob(CoordinationState state, SnapshotReader reader, string name)
     {
-        var job = new Job(reader.Int64("a job's entry", 1, state.AppliedIndex), name)
+        var job = new Job(reader.Int64("a job's log index", 1, state.AppliedIndex), name)
         {
-            Owner = reader.Flag("whether somebody has put a job who has quotas") ? StateSnapshot.ReadLabel(reader, "who has put a job") : null,
+            Owner = reader.Flag("whether a job has an owner") ? StateSnapshot.ReadLabel(reader, "a job's owner") : null,
             Schedule = StateSnapshot.ReadLabel(reader, "a schedule"),
             Version = reader.Int64("a schedule's version", 1, state.AppliedIndex),
-            ScheduleSinceMs = ReadTime(reader, "a schedule's time"),
-            DueAfterMs = ReadTime(reader, "after when a job is due"),
-            SkippedToMs = ReadTime(reader, "until when a job makes up for nothing"),
-            NextDueMs = ReadTime(reader, "when a job is due next"),
+            ScheduleSinceMs = ReadTime(reader, "the time at which a schedule was set"),
+            DueAfterMs = ReadTime(reader, "the time after which a job is due"),
+            SkippedToMs = ReadTime(reader, "the time up to which a job skips missed runs"),
+            NextDueMs = ReadTime(reader, "a job's next due time"),
             IsPaused = reader.Flag("whether a job is paused"),
-            IsOnce = reader.Flag("whether commands run a job"),
+            IsOnce = reader.Flag("whether a job is run by one-time commands"),
             LastSuccessUs = reader.Int64("a job's last success", -1, state.LogTimeUs),
-            LastUsedUs = reader.Int64("when a job was last used", 0, state.LogTimeUs),
+            LastUsedUs = reader.Int64("the time at which a job was last used", 0, state.LogTimeUs),
             ChangedIndex = reader.Int64("a job's last change", 1, state.AppliedIndex),
-            DueUs = reader.Int64("until when a replaced schedule stays out", state.LogTimeUs, long.MaxValue),
+            DueUs = reader.Int64("the time until which a replaced schedule is rejected", state.LogTimeUs, long.MaxValue),
         };
-        int started = reader.Count("a number of times at which runs have been due", StartedTimes.RangesMax);
+        int started = reader.Count("a job's number of started time ranges", StartedTimes.RangesMax);
         for (long i = 0, fromMs = 1; i < started; i++)
         {
-            var range = new TimeRange(reader.Int64("when a run has been due", fromMs, AccessRules.UnixMsMax), ReadTime(reader, "when a run has been due"));
-            reader.Require(range.FromMs <= range.ToMs, $"runs of job '{name}' have been due from {range.FromMs} to {range.ToMs}.");
+            var range = new TimeRange(reader.Int64("the start of a started time range", fromMs, AccessRules.UnixMsMax), ReadTime(reader, "the end of a started time range"));
+            reader.Require(range.FromMs <= range.ToMs, $"job '{name}' has the invalid time range {range.FromMs} to {range.ToMs}.");
             job.Started.Add(range);
             fromMs = range.ToMs + 1;
         }
         int replaced = reader.Count("a number of replaced schedules", JobTable.ReplacedKept);
         for (int i = 0; i < replaced; i++)
             job.Replaced.Add((ulong)reader.Int64("a replaced schedule"));
-        reader.Require(!job.Replaced.Contains(job.ScheduleHash), $"the schedule of job '{name}' is in force, and was replaced.");
-        job.Run = reader.Flag("whether a job runs") ? ReadRun(state, reader) : null;
+        reader.Require(!job.Replaced.Contains(job.ScheduleHash), $"the current schedule of job '{name}' is also listed as replaced.");
+        job.Run = reader.Flag("whether a job is running") ? ReadRun(state, reader) : null;
         if (job.Run is { } run && !IsHeld(state, name, run.Token))
-            reader.Fail($"job '{name}' runs with token {run.Token}, with which nobody holds its lock.");
-        if (reader.Flag("whether a run is to be started"))
-            job.Waiting = new WaitingRun(ReadDue(reader), reader.Int64("when a run may be started", 0, long.MaxValue));
+            reader.Fail($"job '{name}' is running with token {run.Token}, but its lock is not held with that token.");
+        if (reader.Flag("whether a job has a waiting run"))
+            job.Waiting = new WaitingRun(ReadDue(reader), reader.Int64("a waiting run's earliest start", 0, long.MaxValue));
         int past = reader.Count("a number of past runs", JobTable.PastKept);
         for (int i = 0; i < past; i++)
             job.Past.Add(ReadPast(state, reader));
@@ -162,29 +162,29 @@ internal static class SnapshotJobs
         state.Holdings.Find(HoldingKind.Lock, name)?.Holders.Any(part => part.Claim.Token == token) == true;
 
     private static DueRun ReadDue(SnapshotReader reader) => new(
-        ReadTime(reader, "when a run was due"),
+        ReadTime(reader, "a run's due time"),
         reader.Count("a run's attempt", int.MaxValue),
-        reader.Flag("whether a run was asked for"),
-        reader.Count("a run's failures", int.MaxValue),
-        reader.Count("a run's losses", int.MaxValue));
+        reader.Flag("whether a run was requested manually"),
+        reader.Count("a run's failure count", int.MaxValue),
+        reader.Count("a run's loss count", int.MaxValue));
 
     private static PresentRun ReadRun(CoordinationState state, SnapshotReader reader) => new(
         ReadDue(reader),
         reader.Int64("a run's token", 1, state.AppliedIndex),
         StateSnapshot.ReadLabel(reader, "a run's instance"),
-        reader.Int64("a run's start", 0, state.LogTimeUs),
-        ReadTime(reader, "a run's start"),
-        reader.Flag("whether a run is started again if it is lost"));
+        reader.Int64("a run's start in log time", 0, state.LogTimeUs),
+        ReadTime(reader, "a run's start in Unix time"),
+        reader.Flag("whether a lost run is restarted"));
 
     private static PastRun ReadPast(CoordinationState state, SnapshotReader reader)
     {
         var past = new PastRun(
             ReadRun(state, reader),
-            reader.Int64("a run's end", 0, state.LogTimeUs),
-            ReadTime(reader, "a run's end"),
+            reader.Int64("a run's end in log time", 0, state.LogTimeUs),
+            ReadTime(reader, "a run's end in Unix time"),
             (RunOutcome)reader.Byte("a run's outcome"),
-            StateSnapshot.ReadLabel(reader, "what was said of a run"));
-        reader.Require(Enum.IsDefined(past.Outcome), $"a run ended as {(int)past.Outcome}, which is unknown.");
+            StateSnapshot.ReadLabel(reader, "a run's message"));
+        reader.Require(Enum.IsDefined(past.Outcome), $"a run has the unknown outcome {(int)past.Outcome}.");
         return past;
     }
 
@@ -197,28 +197,28 @@ internal static class SnapshotJobs
             long id = reader.Int64("a job's follower", previousId + 1, state.AppliedIndex);
             if (state.Sessions.Find(id) is not { } session)
             {
-                reader.Fail($"session {id}, which is not there, follows job '{job.Name}'.");
+                reader.Fail($"job '{job.Name}' is followed by session {id}, which does not exist.");
                 return;
             }
-            reader.Require(session.Jobs is null || session.Jobs.Count < JobTable.FollowedMax, $"session {id} follows more jobs than it may.");
+            reader.Require(session.Jobs is null || session.Jobs.Count < JobTable.FollowedMax, $"session {id} exceeds the limit on followed jobs.");
             job.Followers.Add(id, new JobFollower(
-                session, (ulong)reader.Int64("a follower's schedule"), reader.Int64("since when a job is followed", 1, state.AppliedIndex)));
+                session, (ulong)reader.Int64("a follower's schedule"), reader.Int64("the index at which a follower registered a job", 1, state.AppliedIndex)));
             previousId = id;
         }
     }
 
     private static void ReadLost(CoordinationState state, SnapshotReader reader)
     {
-        int count = reader.Count("a number of jobs that sessions have lost", int.MaxValue);
+        int count = reader.Count("the number of jobs that sessions have lost", int.MaxValue);
         (long Id, string Name) previous = default;
         for (int i = 0; i < count; i++)
         {
             long id = reader.Int64("a session that has lost a job", Math.Max(1, previous.Id), state.AppliedIndex);
             string name = StateSnapshot.ReadName(reader, "a lost job's name", id == previous.Id ? previous.Name : null);
-            long sinceIndex = reader.Int64("since when a job is lost", 1, state.AppliedIndex);
+            long sinceIndex = reader.Int64("the index at which a job was lost", 1, state.AppliedIndex);
             if (state.Sessions.Find(id) is not { } session || session.Jobs?.Contains(name) == true || session.Jobs?.Count >= JobTable.FollowedMax)
             {
-                reader.Fail($"session {id} can't have lost job '{name}'.");
+                reader.Fail($"the record that session {id} lost job '{name}' is inconsistent.");
                 return;
             }
             (session.Jobs ??= new()).Set(new SessionJob(name, Job: null, sinceIndex));

@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The quotas of a snapshot's access policy, and those that requests were refused for. What there is, is counted anew.</summary>
+/// <summary>
+/// Serializes the quotas of the access policy and the exceeded quotas in stored results. Usage is not stored, because
+/// it is recounted on load.
+/// </summary>
 internal static class SnapshotQuotas
 {
     public static void Write(AccessPolicy policy, SnapshotWriter writer)
@@ -32,7 +35,7 @@ internal static class SnapshotQuotas
             {
                 Identities = { SnapshotAccess.ReadTexts(reader, "a quota's identity", AccessRules.BoundMax) },
                 Groups = { SnapshotAccess.ReadTexts(reader, "a quota's group", AccessRules.BoundMax) },
-                Everybody = reader.Flag("whether a quota is everybody's"),
+                Everybody = reader.Flag("whether a quota applies to all callers"),
             };
             if (ReadPrefix(reader) is { } prefix)
                 quota.Prefix = prefix;
@@ -57,9 +60,9 @@ internal static class SnapshotQuotas
         {
             Kind = (QuotaKind)reader.Int32("an exceeded quota's kind"),
             Limit = reader.Int64("an exceeded quota's limit", 0, long.MaxValue),
-            Identity = StateSnapshot.ReadLabel(reader, "whose quota was exceeded"),
+            Identity = StateSnapshot.ReadLabel(reader, "an exceeded quota's identity"),
         };
-        reader.Require(Enum.IsDefined(quota.Kind), $"{(int)quota.Kind} is no kind of quota.");
+        reader.Require(Enum.IsDefined(quota.Kind), $"{(int)quota.Kind} is not a valid quota kind.");
         if (ReadPrefix(reader) is { } prefix)
             quota.Prefix = prefix;
         return quota;

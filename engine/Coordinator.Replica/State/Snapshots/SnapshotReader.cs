@@ -6,8 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Reads what <see cref="SnapshotWriter"/> wrote. Invariant: nothing is read past the end, and no length is believed
-/// before so many bytes are known to be there; whatever is wrong is an <see cref="InvalidDataException"/>.
+/// Reads the data that <see cref="SnapshotWriter"/> wrote. It never reads past the end, and checks every length against
+/// the remaining data. Invalid data always causes an <see cref="InvalidDataException"/>.
 /// </summary>
 internal sealed class SnapshotReader
 {
@@ -18,28 +18,29 @@ internal sealed class SnapshotReader
 
     private SnapshotReader(ReadOnlyMemory<byte> data) => _data = data;
 
-    /// <summary>Of a part, which has no checksum.</summary>
+    /// <summary>Opens a part of a snapshot without verifying the checksum.</summary>
     public static SnapshotReader OpenUnverified(ReadOnlyMemory<byte> part) => new(part);
 
-    /// <summary>Opens a snapshot whose checksum is right.</summary>
+    /// <summary>Opens a snapshot after verifying its checksum.</summary>
     public static SnapshotReader Open(ReadOnlyMemory<byte> data)
     {
         if (data.Length < sizeof(uint))
-            throw new InvalidDataException($"A snapshot of {data.Length} bytes is too short to be one.");
+            throw new InvalidDataException($"The snapshot is invalid because it is only {data.Length} bytes long.");
         ReadOnlyMemory<byte> body = data[..^sizeof(uint)];
         uint stored = BinaryPrimitives.ReadUInt32LittleEndian(data.Span[body.Length..]);
         uint computed = Crc32C.End(Crc32C.Add(Crc32C.Start, body.Span));
         return stored == computed
             ? new SnapshotReader(body)
             : throw new InvalidDataException(
-                $"The snapshot of {data.Length} bytes is damaged: its CRC-32C is {computed:x8}, it says {stored:x8}.");
+                $"The snapshot of {data.Length} bytes is damaged: its CRC-32C is {computed:x8}, but the stored checksum is {stored:x8}.");
     }
 
     [DoesNotReturn]
     public void Fail(string what) =>
-        throw new InvalidDataException($"The snapshot is wrong before byte {_position}: {what}");
+        throw new InvalidDataException($"The snapshot is invalid before byte {_position}: {what}");
 
-    /// <remarks>For what there are few of: the text is put together although all is well.</remarks>
+    /// <summary>Fails if a condition is false.</summary>
+    /// <remarks>Avoid this in hot loops, because the message is built even if the condition is true.</remarks>
     public void Require([DoesNotReturnIf(false)] bool condition, string what)
     {
         if (!condition)
@@ -52,7 +53,7 @@ internal sealed class SnapshotReader
     {
         byte value = Byte(field);
         if (value > 1)
-            Fail($"{field} is {value}, neither 0 nor 1.");
+            Fail($"{field} is {value}, but must be 0 or 1.");
         return value == 1;
     }
 
@@ -60,21 +61,23 @@ internal sealed class SnapshotReader
 
     public long Int64(string field) => BinaryPrimitives.ReadInt64LittleEndian(Take(sizeof(long), field));
 
-    /// <summary>A number from <paramref name="min"/> to <paramref name="max"/>.</summary>
+    /// <summary>Reads a number that must be between <paramref name="min"/> and <paramref name="max"/>.</summary>
     public long Int64(string field, long min, long max)
     {
         long value = Int64(field);
         if (value < min || value > max)
-            Fail($"{field} is {value}, not between {min} and {max}.");
+            Fail($"{field} is {value}, but must be between {min} and {max}.");
         return value;
     }
 
-    /// <summary>A number of things that follow, at most <paramref name="max"/>: bounds a loop, allocates nothing.</summary>
+    /// <summary>
+    /// Reads an item count of at most <paramref name="max"/>. Use the count to bound a loop, not to allocate memory.
+    /// </summary>
     public int Count(string field, int max)
     {
         int value = Int32(field);
         if (value < 0 || value > max)
-            Fail($"{field} is {value}, not between 0 and {max}.");
+            Fail($"{field} is {value}, but must be between 0 and {max}.");
         return value;
     }
 
@@ -96,19 +99,19 @@ internal sealed class SnapshotReader
         }
         catch (DecoderFallbackException)
         {
-            Fail($"{field} is not UTF-8.");
+            Fail($"{field} is not valid UTF-8.");
         }
         return text;
     }
 
     public ReadOnlySpan<byte> Bytes(string field, int max) => Take(Count(field, max), field);
 
-    public void End() => Require(_position == _data.Length, $"{_data.Length - _position} bytes follow its end.");
+    public void End() => Require(_position == _data.Length, $"{_data.Length - _position} unexpected bytes follow the end.");
 
     private ReadOnlySpan<byte> Take(int bytes, string field)
     {
         if (_data.Length - _position < bytes)
-            Fail($"it ends within {field}.");
+            Fail($"the data ends in the middle of {field}.");
         ReadOnlySpan<byte> taken = _data.Span.Slice(_position, bytes);
         _position += bytes;
         return taken;

@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The second part of a snapshot: sessions in the order of their ids, each with its table of requests.</summary>
+/// <summary>The second snapshot section, which contains the sessions by ID, each with its request table.</summary>
 internal static class SnapshotSessions
 {
-    /// <summary>All but the results of its requests, which come after it.</summary>
+    /// <summary>Writes a session without its request results, which the caller writes next.</summary>
     public static void Write(Session session, int level, SnapshotWriter writer)
     {
         writer.Int64(session.Id);
@@ -63,15 +63,15 @@ internal static class SnapshotSessions
 
     private static Session ReadSession(CoordinationState state, SnapshotReader reader, long previousId)
     {
-        long id = reader.Int64("a session id", 1, state.AppliedIndex);
+        long id = reader.Int64("a session ID", 1, state.AppliedIndex);
         if (id <= previousId)
             reader.Fail($"session {id} is out of order.");
         long ttlUs = reader.Int64("a TTL", CommandRules.TtlMinUs, CommandRules.TtlMaxUs);
         long dueUs = reader.Int64("a session's deadline", state.LogTimeUs, long.MaxValue);
-        long createdUs = reader.Int64("a session's creation", 0, state.LogTimeUs);
+        long createdUs = reader.Int64("a session's creation time", 0, state.LogTimeUs);
         UInt128? nonce = reader.Flag("whether a session has a nonce") ? reader.UInt128("a nonce") : null;
         if (nonce is { } known && state.Sessions.KnowsNonce(known))
-            reader.Fail($"session {id} has the nonce of another one.");
+            reader.Fail($"session {id} has the same nonce as another session.");
         return new Session(id)
         {
             TtlUs = ttlUs,
@@ -80,20 +80,20 @@ internal static class SnapshotSessions
             Nonce = nonce,
             Metadata = StateSnapshot.ReadLabel(reader, "a session's metadata"),
             Owner = SnapshotAccess.ReadPrincipal(state, reader),
-            NoticeIndex = reader.Int64("a session's notice", id, state.AppliedIndex),
+            NoticeIndex = reader.Int64("a session's notice index", id, state.AppliedIndex),
         };
     }
 
     private static void ReadRequests(CoordinationState state, SnapshotReader reader, RequestTable requests)
     {
         requests.Forget(reader.Int64("answered_below", 0, long.MaxValue));
-        // What gives something back is bounded by what was held.
+        // Releases are exempt from the limit. Their number is bounded by the grants that the session held.
         int most = state.FeatureLevel >= FeatureLevels.ReleasesAlwaysPass ? int.MaxValue : state.Settings.OpenRequestsPerSession;
         int count = reader.Count("a session's number of requests", most);
         long previousId = 0;
         for (int i = 0; i < count; i++)
         {
-            long id = reader.Int64("a request id", Math.Max(1, requests.AnsweredBelow), long.MaxValue);
+            long id = reader.Int64("a request ID", Math.Max(1, requests.AnsweredBelow), long.MaxValue);
             if (id <= previousId)
                 reader.Fail($"request {id} is out of order.");
             requests.Add(ReadRequest(state, reader, id));
@@ -108,31 +108,31 @@ internal static class SnapshotSessions
         var error = (ErrorCode)reader.Int32("a request's error");
         var outcome = (Outcome)reader.Int32("a request's outcome");
         if (!Enum.IsDefined(kind) || !Enum.IsDefined(error) || !Enum.IsDefined(outcome))
-            reader.Fail($"request {id} of kind {(int)kind} ended as {(int)error}, {(int)outcome}: that is unknown.");
+            reader.Fail($"request {id} has an unknown kind ({(int)kind}), error ({(int)error}) or outcome ({(int)outcome}).");
         var result = new OperationResult(
             error,
             outcome,
             reader.Int64("a request's token", 0, state.AppliedIndex),
-            reader.Int64("a request's floor", 0, state.AppliedIndex),
+            reader.Int64("a request's token floor", 0, state.AppliedIndex),
             reader.Int64("a request's revision", 0, state.Revision),
             reader.Int64("a request's version", 0, state.Revision),
-            reader.Count("how often a request holds", int.MaxValue),
+            reader.Count("a request's hold count", int.MaxValue),
             ReadAlsoFloors(state, reader),
             Quota: error == ErrorCode.QuotaExceeded ? SnapshotQuotas.ReadExceeded(reader) : null);
-        long waitIndex = reader.Int64("a request's wait", 0, state.AppliedIndex);
+        long waitIndex = reader.Int64("a request's wait index", 0, state.AppliedIndex);
         if ((outcome == Outcome.Queued) != (waitIndex != 0))
-            reader.Fail($"request {id} waits and does not wait.");
+            reader.Fail($"the outcome of request {id} does not match its wait index.");
         return new StoredRequest(id, fingerprint, result, waitIndex);
     }
 
     private static long[]? ReadAlsoFloors(CoordinationState state, SnapshotReader reader)
     {
-        int count = reader.Count("a request's number of floors", Limits.ResourcesPerRequestMax - 1);
+        int count = reader.Count("a request's number of token floors", Limits.ResourcesPerRequestMax - 1);
         if (count == 0)
             return null;
         var floors = new long[count];
         for (int i = 0; i < count; i++)
-            floors[i] = reader.Int64("a floor", 0, state.AppliedIndex);
+            floors[i] = reader.Int64("a token floor", 0, state.AppliedIndex);
         return floors;
     }
 }

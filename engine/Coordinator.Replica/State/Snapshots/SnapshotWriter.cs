@@ -7,10 +7,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The primitives of a snapshot: little-endian numbers of fixed width, texts and bytes with their length before them,
-/// and at the end a CRC-32C of all before. Without an output it only computes <see cref="Hash"/>.
+/// Writes the primitives of a snapshot: fixed-width little-endian numbers, length-prefixed strings and bytes, and a
+/// trailing CRC-32C. Without an output, it only computes <see cref="Hash"/>.
 /// </summary>
-/// <remarks>Pieces always have the same size, so that the hash is one of the bytes and not of how they were cut.</remarks>
+/// <remarks>Data is hashed in fixed-size pieces, so the hash does not depend on how the writes were split.</remarks>
 internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
 {
     private const int PieceBytes = 16 * 1024;
@@ -20,10 +20,10 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     private uint _crc = Crc32C.Start;
     private StateHash _hash = new(0);
 
-    /// <summary>Of all bytes but the trailer; only after <see cref="Finish"/>.</summary>
+    /// <summary>The hash of all bytes except the trailer. It is valid only after <see cref="Finish"/>.</summary>
     public ulong Hash => _hash.Value;
 
-    /// <summary>Bytes that were written so far.</summary>
+    /// <summary>The number of bytes written so far.</summary>
     public long Length { get; private set; }
 
     public void Byte(byte value) => Write([value]);
@@ -57,7 +57,9 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
         Write(bytes);
     }
 
-    /// <summary>A name or label: the rules have bounded it to <see cref="Limits.LabelBytesMax"/>.</summary>
+    /// <summary>
+    /// Writes a name or label, which validation has limited to <see cref="Limits.LabelBytesMax"/> bytes.
+    /// </summary>
     public void Text(string value)
     {
         Span<byte> bytes = stackalloc byte[Limits.LabelBytesMax];
@@ -70,13 +72,13 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
         Write(value);
     }
 
-    /// <summary>What comes next is for another output.</summary>
+    /// <summary>Redirects all further data to another output.</summary>
     public void GoOnTo(IBufferWriter<byte> next) => output = next;
 
-    /// <summary>What another writer has made.</summary>
+    /// <summary>Writes bytes that another writer has already serialized.</summary>
     public void Written(ReadOnlySpan<byte> bytes) => Write(bytes);
 
-    /// <summary>The end, with its trailer.</summary>
+    /// <summary>Flushes the data and writes the checksum trailer.</summary>
     public void Finish()
     {
         Flush();
@@ -85,7 +87,7 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
         output?.Write(trailer);
     }
 
-    /// <summary>Hands over what has been written so far, to be gone on with by another writer.</summary>
+    /// <summary>Passes the buffered data to the output, so that another writer can continue from it.</summary>
     public void Flush()
     {
         ReadOnlySpan<byte> piece = _piece.AsSpan(0, _used);
@@ -111,7 +113,9 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     }
 }
 
-/// <summary>CRC-32C (Castagnoli): finds every flipped bit and every burst of up to 32 bits.</summary>
+/// <summary>
+/// Computes CRC-32C (Castagnoli), which detects every single-bit error and every burst error of up to 32 bits.
+/// </summary>
 internal static class Crc32C
 {
     public const uint Start = uint.MaxValue;

@@ -3,19 +3,23 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A state as bytes: a format of its own, with everything in the order of ids, names or queues, so that replicas with
-/// the same state write the same bytes. Reading verifies whatever the state takes for granted, limits and order
-/// included: a snapshot that breaks an invariant is refused, not loaded.
+/// Serializes the state in a custom format. Everything is ordered by ID, name or queue position, so replicas with the
+/// same state write the same bytes.
 /// </summary>
-/// <remarks>No protobuf: its maps have no order, and its writers may differ in how they write the same message.</remarks>
+/// <remarks>
+/// Reading verifies every invariant that the state relies on, including limits and order, and rejects a snapshot that
+/// violates one. Protobuf is not used, because its maps are unordered and its serialization is not deterministic.
+/// </remarks>
 internal static class StateSnapshot
 {
-    /// <summary>The end of the year 9999: what comes after it can't be shown.</summary>
+    /// <summary>The end of the year 9999 in Unix milliseconds. Later times cannot be displayed.</summary>
     public const long UnixMsMax = 253_402_300_799_999;
 
-    /// <summary>All parts but the keys themselves; their number is the last of it.</summary>
-    /// <param name="writeResults">Writes what a session has stored of its requests, or notes it: there can be very many.</param>
-    /// <param name="writeList">The same of other lists; all of them come later.</param>
+    /// <summary>Writes all sections before the configuration keys, ending with the number of keys.</summary>
+    /// <param name="writeResults">Writes or defers a session's stored request results, which can be numerous.</param>
+    /// <param name="writeList">
+    /// Writes or defers another large list. All such lists come after the request results.
+    /// </param>
     public static void WriteUpToConfig(
         CoordinationState state, SnapshotWriter writer, Action<RequestTable> writeResults, Action<ILargeList> writeList)
     {
@@ -34,7 +38,8 @@ internal static class StateSnapshot
         writer.Int32(state.Config.Records.Count);
     }
 
-    /// <exception cref="InvalidDataException">The bytes are no snapshot; the message names what is wrong.</exception>
+    /// <summary>Reads a complete state.</summary>
+    /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
     public static CoordinationState Read(SnapshotReader reader)
     {
         CoordinationState state = SnapshotHeader.Read(reader);
@@ -51,18 +56,18 @@ internal static class StateSnapshot
         return state;
     }
 
-    /// <summary>A valid name behind the one before.</summary>
+    /// <summary>Reads a name that must be valid and sort after the previous name.</summary>
     public static string ReadName(SnapshotReader reader, string field, string? previous)
     {
         string name = reader.Text(field);
         if (ResourceName.Problem(name) is { } problem)
-            reader.Fail($"{field}: {problem}");
+            reader.Fail($"{field} is invalid: {problem}");
         if (previous is not null && string.CompareOrdinal(previous, name) >= 0)
             reader.Fail($"{field} '{name}' is out of order.");
         return name;
     }
 
-    /// <summary>0: nobody has noted it.</summary>
+    /// <summary>Reads a wall-clock time, which is 0 if none was recorded.</summary>
     public static long ReadTimeOfDay(CoordinationState state, SnapshotReader reader, string field) =>
         state.FeatureLevel >= FeatureLevels.TimesOfDay ? reader.Int64(field, 0, UnixMsMax) : 0;
 
@@ -70,7 +75,7 @@ internal static class StateSnapshot
     {
         string label = reader.Text(field);
         if (ResourceName.LabelProblem(label) is { } problem)
-            reader.Fail($"{field}: {problem}");
+            reader.Fail($"{field} is invalid: {problem}");
         return label;
     }
 }

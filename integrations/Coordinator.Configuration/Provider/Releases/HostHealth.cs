@@ -3,29 +3,36 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>How an application is, by its own health checks.</summary>
-/// <param name="start">Null: nobody sees whether it begins to start.</param>
+/// <summary>Reports an application's state from its lifetime and its own health checks.</summary>
+/// <param name="start">Observes the beginning of startup, or null if it is not observed.</param>
 internal sealed class HostHealth(IHost host, HostStart? start = null)
 {
-    /// <summary>Whether a cluster is away has nothing to do with the settings.</summary>
+    /// <summary>
+    /// The name prefix of Coordinator's own health checks. They are ignored, because cluster availability does not
+    /// depend on the settings.
+    /// </summary>
     private const string ClusterChecks = "coordinator-";
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     private readonly IHostApplicationLifetime? _lifetime = host.Services.GetService(typeof(IHostApplicationLifetime)) as IHostApplicationLifetime;
 
-    /// <summary>Made at the first need: a host that is only built, as by a tool, doesn't set them up.</summary>
+    /// <summary>
+    /// Resolved lazily, so that a host that is only built, for example by a tool, does not create the checks.
+    /// </summary>
     private readonly Lazy<HealthCheckService?> _checks = new(() => FindChecks(host));
 
     public bool HasStarted => _lifetime?.ApplicationStarted.IsCancellationRequested ?? true;
 
-    /// <summary>It was asked to start, whatever has become of that. A host may be built and used without.</summary>
+    /// <summary>
+    /// Whether startup has begun, regardless of its outcome. A host can be built and used without being started.
+    /// </summary>
     public bool HasBegun => start?.HasBegun == true || HasStarted;
 
-    /// <summary>Somebody has asked it to.</summary>
+    /// <summary>Whether a stop has been requested.</summary>
     public bool IsStopping => _lifetime?.ApplicationStopping.IsCancellationRequested ?? false;
 
-    /// <summary>Its services are disposed.</summary>
+    /// <summary>Whether the host's services have been disposed.</summary>
     public bool IsGone
     {
         get
@@ -42,7 +49,8 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         }
     }
 
-    /// <returns>The checks that fail, each with what it says.</returns>
+    /// <summary>Runs the health checks.</summary>
+    /// <returns>The names and descriptions of the unhealthy checks.</returns>
     public async Task<IReadOnlyDictionary<string, string>> FindUnhealthyAsync(CancellationToken stopping)
     {
         if (_checks.Value is not { } checks)
@@ -58,7 +66,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         }
         catch (OperationCanceledException) when (!stopping.IsCancellationRequested)
         {
-            return new Dictionary<string, string> { ["health checks"] = $"They take longer than {Patience.TotalSeconds} s." };
+            return new Dictionary<string, string> { ["health checks"] = $"The health checks did not complete within {Patience.TotalSeconds} s." };
         }
     }
 
@@ -68,7 +76,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         {
             return host.Services.GetService(typeof(HealthCheckService)) as HealthCheckService;
         }
-        // An application whose checks can't be made has none.
+        // If the health checks cannot be created, treat the application as having none.
         catch (Exception)
         {
             return null;

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Sees that a host begins to start, which .NET tells nobody: a service that does nothing is the first that the host makes then, before it validates options
-/// and starts the application's own.
+/// Detects that a host begins to start, for which .NET has no event. It registers a no-op hosted service that the host
+/// creates first, before it validates options and starts the application's services.
 /// </summary>
 internal sealed class HostStart(Action begun)
 {
@@ -19,7 +19,8 @@ internal sealed class HostStart(Action begun)
         services.AddSingleton(this);
     }
 
-    /// <returns>Null: none was added.</returns>
+    /// <summary>Finds the instance in the registrations.</summary>
+    /// <returns>Null if none was added.</returns>
     public static HostStart? In(IServiceCollection? services) =>
         services?.Select(service => service.IsKeyedService ? null : service.ImplementationInstance).OfType<HostStart>().LastOrDefault();
 

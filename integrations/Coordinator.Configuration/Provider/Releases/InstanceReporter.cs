@@ -4,12 +4,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>
-/// Tells the cluster again and again which settings this instance has: at once when somebody waits for it, and otherwise so that thousands don't do it at the same moment.
-/// Nothing waits for it here, and where nobody listens, such as an earlier version of the service, the application is none the worse.
-/// </summary>
-/// <param name="describe">The report as it is now.</param>
-[SuppressMessage("Reliability", "CA1001", Justification = "No wait handle of its semaphore is used.")]
+/// <summary>Periodically reports to the cluster which settings this instance has.</summary>
+/// <remarks>
+/// A report is sent immediately if a rollout is waiting for it. Otherwise, jitter keeps thousands of instances from
+/// reporting at once. The application never waits for a report and is not affected if the service, such as an earlier
+/// version, does not accept it.
+/// </remarks>
+/// <param name="describe">Creates the current report.</param>
+[SuppressMessage("Reliability", "CA1001", Justification = "The semaphores' wait handles are not used.")]
 internal sealed class InstanceReporter(CoordinatorConfiguration configuration, Func<ReportInstance> describe)
 {
     private static readonly TimeSpan First = TimeSpan.FromSeconds(5);
@@ -17,7 +19,10 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan WhereNobodyListens = TimeSpan.FromMinutes(1);
 
-    /// <summary>What an operator changes, who may release settings right after it.</summary>
+    /// <summary>
+    /// The retry delay for errors that an operator can fix. It is short because the operator may start a rollout right
+    /// afterward.
+    /// </summary>
     private static readonly TimeSpan WhereNotYetHeard = TimeSpan.FromSeconds(10);
 
     private readonly SemaphoreSlim _changed = new(0);
@@ -28,13 +33,16 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
     private volatile bool _isOutdated;
     private volatile bool _hasEnded;
 
-    /// <summary>The last report has arrived.</summary>
+    /// <summary>Whether the cluster accepted the last report.</summary>
     public bool IsHeard => _isHeard;
 
-    /// <summary>Ends with the first report that arrives: then the cluster knows releases.</summary>
+    /// <summary>Completes with the first accepted report, which shows that the cluster supports rollouts.</summary>
     public Task WhenHeard => _heard.Task;
 
-    /// <param name="isWaitedFor">By whoever releases settings.</param>
+    /// <summary>Marks the report as outdated.</summary>
+    /// <param name="isWaitedFor">
+    /// Whether a rollout is waiting for the report, so that it must be sent immediately.
+    /// </param>
     public void Changed(bool isWaitedFor)
     {
         _isOutdated = true;
@@ -52,7 +60,7 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
             {
                 if (!await _changed.WaitAsync(half, stopping).ConfigureAwait(false) && !_isOutdated)
                     await _changed.WaitAsync(pause - half, stopping).ConfigureAwait(false);
-                // What has changed meanwhile is all in the next one.
+                // Drain pending signals, because the next report covers all changes so far.
                 while (_changed.Wait(0, CancellationToken.None))
                     continue;
             }
@@ -63,14 +71,16 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
         }
     }
 
-    /// <returns>When to report again, if nothing changes.</returns>
+    /// <summary>Sends one report.</summary>
+    /// <returns>The delay until the next report if nothing changes.</returns>
     public async Task<TimeSpan> ReportAsync(bool isLast, CancellationToken stopping)
     {
         if (isLast)
             _hasEnded = true;
         try
         {
-            // The servers may take two of the same moment in either order, and after the last one the instance would be missed.
+            // Send one report at a time. Servers may reorder concurrent reports, and a report after the final one would
+            // make the instance appear to be missing later.
             await _turn.WaitAsync(stopping).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
@@ -113,7 +123,7 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
             _isHeard = false;
             return WhereNobodyListens;
         }
-        // Whatever it is: an application is not to suffer from what it is asked to tell.
+        // Catch every exception, because reporting must never affect the application.
         catch (Exception)
         {
             _isHeard = false;

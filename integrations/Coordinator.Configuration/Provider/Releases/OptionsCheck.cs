@@ -5,15 +5,16 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Binds and validates all options of an application that come from its configuration, as new objects: what runs keeps those that it has. It is
-/// called within a <see cref="SettingsView"/> to find out what other settings would do.
+/// Binds and validates new instances of all options types that come from the application's configuration, without
+/// affecting the instances in use. It runs inside a <see cref="SettingsView"/> to test other settings.
 /// </summary>
 internal sealed class OptionsCheck
 {
     private readonly IServiceProvider _services;
     private readonly IReadOnlyList<Probe> _probes;
 
-    /// <param name="registered">All services of the application.</param>
+    /// <summary>Creates the check.</summary>
+    /// <param name="registered">All service registrations of the application.</param>
     public OptionsCheck(IServiceProvider services, IEnumerable<ServiceDescriptor> registered)
     {
         _services = services;
@@ -24,7 +25,7 @@ internal sealed class OptionsCheck
         ];
     }
 
-    /// <summary>What is wrong, by the names of the options.</summary>
+    /// <summary>Returns the validation problems, each with the name of its options type.</summary>
     public async Task<IReadOnlyList<(string Option, string Problem)>> FindProblemsAsync()
     {
         List<(string, string)> problems = [];
@@ -62,7 +63,7 @@ internal sealed class OptionsCheck
                 {
                     problems.AddRange(e.Failures.Select(failure => (option, failure)));
                 }
-                // Whatever an application's own code throws: it would do so when it ran with them.
+                // Any exception from the application's code is a problem, because it would also be thrown at run time.
                 catch (Exception e)
                 {
                     problems.Add((option, (e is TargetInvocationException { InnerException: { } inner } ? inner : e).Message));

@@ -10,20 +10,25 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// An instance's part in releases: it says whether it could run with a draft, runs with what is live for its label, and gives that back when it does it no
-/// good. Invariant: the application has no setting of a release that its options refuse, or that has made it unhealthy.
+/// Handles rollouts for one instance. It validates drafts, applies the rollouts that target its labels, and reverts a
+/// rollout that harms the application.
 /// </summary>
+/// <remarks>
+/// The application never keeps settings from a rollout that fails its options validation or makes it unhealthy.
+/// </remarks>
 internal sealed class ReleaseFollower
 {
     private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
 
-    /// <summary>So long an instance has to be well with a release before others should get it.</summary>
+    /// <summary>
+    /// How long an instance must stay healthy with a rollout before other instances should receive it.
+    /// </summary>
     private static readonly TimeSpan Trial = TimeSpan.FromSeconds(5);
 
-    /// <summary>A single check that fails is no reason yet.</summary>
+    /// <summary>How long a health check must keep failing before the rollout is rejected.</summary>
     private static readonly TimeSpan UnhealthyMax = TimeSpan.FromSeconds(3);
 
-    /// <summary>An application that has just started may need a while to be well.</summary>
+    /// <summary>The time that an application has after startup to become healthy.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
@@ -47,7 +52,8 @@ internal sealed class ReleaseFollower
     private long _seenRevision;
     private long _lastPublished;
 
-    /// <param name="labels">Separated by commas; null: none.</param>
+    /// <summary>Creates the follower.</summary>
+    /// <param name="labels">The instance's comma-separated labels, or null if it has none.</param>
     public ReleaseFollower(CoordinatorConfiguration configuration, string prefix, string? labels, ISettingsOnTrial settings, ILogger log)
     {
         _configuration = configuration;
@@ -60,7 +66,9 @@ internal sealed class ReleaseFollower
         _reporter = new InstanceReporter(configuration, Describe);
     }
 
-    /// <summary>Of several hosts with these settings the latest that is still there; null: there was none yet.</summary>
+    /// <summary>
+    /// The most recent undisposed host that uses these settings, or null if no host has been built yet.
+    /// </summary>
     private Application? Current
     {
         get
@@ -101,13 +109,13 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Before an application starts: what is live for its label is what it starts with. Whether its options take it can be found out only when
-    /// there are services.
+    /// Loads the rollouts for this instance's labels, so that the application starts with them. They can be validated
+    /// only later, when its services exist.
     /// </summary>
-    /// <param name="former">Of the copy, where nobody tells.</param>
+    /// <param name="former">The rollouts from the local copy, used if the cluster is unavailable.</param>
     public async Task StartAsync(CoordinatorConfiguration starting, ConfigSnapshot former, ReadConsistency consistency, TimeSpan patience, CancellationToken stopping)
     {
-        // Without a label only those of the copy matter, which others may share.
+        // Without labels, rollouts matter only for the local copy, which other instances may share.
         if (_labels.Length == 0 && former.Entries.Count == 0)
         {
             Start(former);
@@ -137,14 +145,19 @@ internal sealed class ReleaseFollower
         }
     }
 
-    /// <summary>A host is made, of these services. Of no effect where there is no release.</summary>
+    /// <summary>
+    /// Registers the startup observer in a host that is being built. Does nothing if no rollout applies.
+    /// </summary>
     public void Prepare(IServiceCollection services)
     {
         if (TakenNow().Count > 0)
             new HostStart(OnStart).AddTo(services);
     }
 
-    /// <summary>The application's services are there, and nothing runs yet: what its options refuse, it doesn't start with.</summary>
+    /// <summary>
+    /// Validates the initial rollouts after the application's services are built and before they start, so that the
+    /// application does not start with a rollout that its options reject.
+    /// </summary>
     public void Use(IHost host, IServiceCollection? services)
     {
         Application application = new(new HostHealth(host, HostStart.In(services)), services is null ? null : new OptionsCheck(host.Services, services));
@@ -156,13 +169,16 @@ internal sealed class ReleaseFollower
         }
         if (TakenNow() is not { Count: > 0 } started)
             return;
-        // Not on this thread, which may have a context that it blocks.
+        // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
         Task.Run(() => CheckAsync(started)).Wait(CheckPatience);
-        // It may do without a start, and end whenever it likes.
+        // Report now, because the host may never be started and can exit at any time.
         _reporter.Changed(isWaitedFor: true);
     }
 
-    /// <summary>What breaks right after this is noticed only if the cluster knows who has begun to run with a release.</summary>
+    /// <summary>
+    /// Waits briefly for the first report. The cluster can detect a crash right after startup only if it knows that
+    /// this instance has a rollout.
+    /// </summary>
     public void WaitUntilKnown()
     {
         if (TakenNow().Count > 0)
@@ -186,8 +202,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Before settings of that revision are merged with releases: finds out whether these are still out. Where nobody tells, the application has the
-    /// settings of all others until the watch does.
+    /// Checks whether the known rollouts are still active before they are merged with the settings of this revision. If
+    /// the read fails, the application uses the base settings until the watch catches up.
     /// </summary>
     public async Task CatchUpAsync(long revision, CancellationToken stopping)
     {
@@ -206,7 +222,7 @@ internal sealed class ReleaseFollower
             lock (_gate)
                 _known.CatchUp(snapshot);
         }
-        // Whatever it is: the settings have to be taken over.
+        // Catch every exception, because the settings must still be applied.
         catch (Exception e)
         {
             if (!stopping.IsCancellationRequested)
@@ -214,7 +230,9 @@ internal sealed class ReleaseFollower
         }
     }
 
-    /// <summary>The settings have changed. What has become live for all may be among them now, and is no release any more.</summary>
+    /// <summary>
+    /// Handles a change of the settings. A published rollout may now be part of the base settings and is then removed.
+    /// </summary>
     public void Changed()
     {
         bool isWaitedFor;
@@ -228,11 +246,13 @@ internal sealed class ReleaseFollower
         _reporter.Changed(isWaitedFor);
     }
 
-    /// <summary>So that nobody waits for an instance that has stopped, and all know of one that hasn't started.</summary>
+    /// <summary>
+    /// Sends the final report, so that rollouts do not wait for a stopped instance and a failed startup is reported.
+    /// </summary>
     public void End()
     {
         if (Array.Exists(Applications, one => one.Host is { HasBegun: true, HasStarted: false, IsStopping: false }))
-            TakenNow().ForEach(taken => taken.Problem = "It did not start with these settings.");
+            TakenNow().ForEach(taken => taken.Problem = "The instance failed to start with these settings.");
         SayFarewell();
     }
 
@@ -257,14 +277,19 @@ internal sealed class ReleaseFollower
         Task.Run(() => _reporter.ReportAsync(isLast: true, limit.Token)).Wait(FarewellMax);
     }
 
-    /// <summary>One that ends in order, without its services' disposal, has nothing against a release either.</summary>
+    /// <summary>
+    /// Sends the final report if the process exits cleanly without disposing its services, so that the exit does not
+    /// count against a rollout.
+    /// </summary>
     private void OnProcessExit(object? sender, EventArgs e)
     {
         if (Environment.ExitCode == 0)
             SayFarewell();
     }
 
-    /// <summary>From now on it is to be heard of until it is well.</summary>
+    /// <summary>
+    /// Restarts the trial when the host begins to start, so that the instance must keep reporting until it is healthy.
+    /// </summary>
     private void OnStart()
     {
         TakenNow().ForEach(taken => taken.IsWell = false);
@@ -281,7 +306,7 @@ internal sealed class ReleaseFollower
                 await RefuseAsync(taken, problem).ConfigureAwait(false);
             }
         }
-        // The application has its say when it starts.
+        // The application's own startup validation still applies.
         catch (Exception e)
         {
             SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
@@ -291,7 +316,7 @@ internal sealed class ReleaseFollower
     private ReportInstance Describe()
     {
         long revision = _settings.Revision;
-        // A host that was built and not started may be a tool's: nobody can tell yet how it gets on.
+        // A host that was built but not started may belong to a tool, so do not report its rollouts as on trial yet.
         bool isIdle = Current is { Host.HasBegun: false };
         lock (_gate)
         {
@@ -324,7 +349,7 @@ internal sealed class ReleaseFollower
         int groups = await configuration.CountGroupsAsync(stopping).ConfigureAwait(false);
         string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw Refusal.Of(ErrorCode.SpansGroups, "");
         ReadOptions options = new() { Consistency = consistency };
-        // Also releases of shorter prefixes, unless the application may not see them.
+        // Include the rollouts of parent prefixes, unless the application is not allowed to read them.
         string wide = folder + _prefix[..(_prefix.IndexOf('/') + 1)], own = folder + _prefix;
         try
         {
@@ -339,14 +364,15 @@ internal sealed class ReleaseFollower
     private async Task FollowAsync(CancellationToken stopping)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
-        // Of one that doesn't know them nothing is asked: by its access policy they would be somebody else's keys.
+        // Wait until the cluster is known to support rollouts. An earlier version's access policy would treat their
+        // keys as another user's.
         await _reporter.WhenHeard.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
         {
             try
             {
                 (ConfigSnapshot snapshot, string prefix) = await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false);
-                // The settings are to be of that cluster first, if they ever are.
+                // Ignore the rollouts of a different cluster until its settings have been accepted.
                 if (!_settings.IsOfAnother(snapshot))
                 {
                     await TakeAsync(() => _known.Replace(snapshot), stopping).ConfigureAwait(false);
@@ -362,7 +388,7 @@ internal sealed class ReleaseFollower
             {
                 continue;
             }
-            // As with the settings themselves: it goes on, whatever it is.
+            // Catch every exception and continue, as for the settings themselves.
             catch (Exception e)
             {
                 SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
@@ -373,14 +399,14 @@ internal sealed class ReleaseFollower
 
     private async Task FollowFromAsync(string prefix, long next, CancellationToken stopping)
     {
-        // That nothing has become of a release is news too, for those who may have one.
+        // Instances with labels need progress events, which confirm that a rollout is still active.
         WatchOptions options = new() { FromRevision = next, ReportProgress = _labels.Length > 0 };
         await foreach (ConfigUpdate update in _configuration.WatchPrefixAsync(prefix, options, stopping).ConfigureAwait(false))
             await TakeAsync(() => _known.Apply(update), stopping).ConfigureAwait(false);
     }
 
-    /// <summary>Does what the known releases ask of this instance.</summary>
-    /// <param name="learn">Brings them up to date.</param>
+    /// <summary>Validates drafts and applies or removes rollouts according to the known state.</summary>
+    /// <param name="learn">Updates the known rollouts.</param>
     private async Task TakeAsync(Action learn, CancellationToken stopping)
     {
         List<StoredRelease> drafts;
@@ -408,7 +434,7 @@ internal sealed class ReleaseFollower
                 _checked[draft.Id] = problem;
             _reporter.Changed(isWaitedFor: true);
         }
-        // They are to be checked with the settings that they have come out on top of.
+        // Refresh first, because a rollout must be validated against the settings that it is based on.
         if (coming.Count > 0)
             await _settings.RenewAsync().ConfigureAwait(false);
         foreach (LiveRelease one in coming)
@@ -436,8 +462,11 @@ internal sealed class ReleaseFollower
             _reporter.Changed(isWaitedFor: true);
     }
 
-    /// <returns>Why the application can't run with it; null: it can, as far as its options tell.</returns>
-    /// <param name="hasIt">The application has started with it; otherwise it has the settings without.</param>
+    /// <summary>Validates a rollout against the application's options.</summary>
+    /// <param name="hasIt">
+    /// Whether the application started with the rollout, so that its current settings include it.
+    /// </param>
+    /// <returns>The problem, or null if validation passes.</returns>
     private async Task<string?> FindProblemAsync(StoredRelease release, bool hasIt, CancellationToken stopping)
     {
         try
@@ -450,10 +479,11 @@ internal sealed class ReleaseFollower
             MergedSettings other = hasIt ? (await _settings.PreviewAsync(others, stopping).ConfigureAwait(false)).Settings : changed;
             return await Task.Run(async () =>
             {
-                // First with the settings that it has: with these it is to make what it makes at its first need.
+                // Validate with the current settings first, so that lazily created services capture those and not the
+                // preview.
                 IReadOnlyList<(string Option, string Problem)> now = await options.FindProblemsAsync().ConfigureAwait(false);
                 IReadOnlyList<(string Option, string Problem)> then = await _settings.SeeAsync(other, options.FindProblemsAsync).ConfigureAwait(false);
-                // What is wrong without the release is not its fault.
+                // Ignore problems that also exist without the rollout.
                 return (hasIt ? now.Except(then) : then.Except(now)).ToList() is { Count: > 0 } problems
                     ? string.Join(' ', problems.Select(one => $"{one.Option}: {one.Problem}"))
                     : null;
@@ -461,17 +491,19 @@ internal sealed class ReleaseFollower
         }
         catch (TimeoutException)
         {
-            return $"Its options are not validated within {CheckPatience.TotalSeconds} s.";
+            return $"The instance did not finish validating its options within {CheckPatience.TotalSeconds} s.";
         }
-        // The host has just gone: nobody is left who would bind them.
+        // The host was just disposed, so no options remain to be bound.
         catch (ObjectDisposedException)
         {
             return null;
         }
     }
 
-    /// <summary>As long as the release is live for this instance and not for all.</summary>
-    /// <param name="before">What was wrong without it.</param>
+    /// <summary>
+    /// Monitors the application's health while the rollout applies to this instance and is not yet published.
+    /// </summary>
+    /// <param name="before">The health checks that were already failing without the rollout.</param>
     private async Task WatchAsync(TakenRelease taken, IReadOnlyDictionary<string, string> before, CancellationToken stopping)
     {
         long began = Stopwatch.GetTimestamp();
@@ -482,7 +514,7 @@ internal sealed class ReleaseFollower
             await Task.Delay(taken.IsWell ? LaterLookInterval : LookInterval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stopping.IsCancellationRequested)
                 return;
-            // The application doesn't have it, as a read has failed: its trial is yet to come.
+            // The rollout is not applied because a read failed, so its trial has not started.
             if (!Counts(taken.Live.Id))
             {
                 await _settings.RenewAsync().ConfigureAwait(false);
@@ -508,7 +540,7 @@ internal sealed class ReleaseFollower
             {
                 unhealthySince ??= Stopwatch.GetTimestamp();
                 if (Stopwatch.GetElapsedTime(unhealthySince.Value) >= UnhealthyMax && (!startsWithIt || taken.IsWell || passed >= WarmUp))
-                    await RefuseAsync(taken, $"It is unhealthy since it runs with these settings. {check}: {failing[check]}").ConfigureAwait(false);
+                    await RefuseAsync(taken, $"The instance became unhealthy with these settings. {check}: {failing[check]}").ConfigureAwait(false);
                 continue;
             }
             unhealthySince = null;
@@ -526,14 +558,14 @@ internal sealed class ReleaseFollower
         {
             return await host.FindUnhealthyAsync(stopping).ConfigureAwait(false);
         }
-        // The application ends, and its services are gone.
+        // The application is stopping, and its services have been disposed.
         catch (Exception e) when (e is ObjectDisposedException or OperationCanceledException)
         {
             return new Dictionary<string, string>();
         }
     }
 
-    /// <summary>The application goes back to the settings that all others have, and the cluster hears why.</summary>
+    /// <summary>Reverts the application to the base settings and reports the problem to the cluster.</summary>
     private async Task RefuseAsync(TakenRelease taken, string? problem)
     {
         if (problem is null)
@@ -544,10 +576,12 @@ internal sealed class ReleaseFollower
         await _settings.RenewAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Changes whenever the copy has to be written anew for releases.</summary>
+    /// <summary>
+    /// Returns a fingerprint of the rollouts, which changes whenever the local copy must be rewritten.
+    /// </summary>
     private string DescribeKept() => string.Join(' ', _known.Entries.Select(entry => $"{entry.Key} {entry.ModifyRevision}"));
 
-    /// <summary>Whether the release is a part of the application's settings now.</summary>
+    /// <summary>Returns whether the rollout is currently part of the application's settings.</summary>
     private bool Counts(string id)
     {
         long revision = _settings.Revision;
@@ -567,25 +601,32 @@ internal sealed class ReleaseFollower
             return [.. _taken.All.Where(taken => taken.Problem is null)];
     }
 
-    /// <param name="Options">Null: an older kind of host, which has not told what is registered.</param>
+    /// <summary>A host that uses the settings.</summary>
+    /// <param name="Options">The options check, or null for older hosts that do not report their registrations.</param>
     private sealed record Application(HostHealth Host, OptionsCheck? Options);
 }
 
-/// <summary>The application's settings, as far as releases need them.</summary>
+/// <summary>The operations on the application's settings that rollouts need.</summary>
 internal interface ISettingsOnTrial
 {
-    /// <summary>All changes up to there are taken over.</summary>
+    /// <summary>The revision up to which all changes have been applied.</summary>
     long Revision { get; }
 
-    /// <summary>Whether the snapshot is of a cluster whose settings the application doesn't take.</summary>
+    /// <summary>Returns whether the snapshot is from a different cluster than the application's settings.</summary>
     bool IsOfAnother(ConfigSnapshot snapshot);
 
-    /// <summary>The settings as they would be, and what of them no application could read; null: all can be read.</summary>
+    /// <summary>
+    /// Returns the settings as they would be with the changes, and a description of any unreadable value (null if all
+    /// are readable).
+    /// </summary>
     Task<(MergedSettings Settings, string? Unreadable)> PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping);
 
-    /// <summary>What is called has these settings, and nobody else.</summary>
+    /// <summary>Runs a callback that sees the given settings. Other code is not affected.</summary>
     Task<T> SeeAsync<T>(MergedSettings settings, Func<Task<T>> look);
 
-    /// <summary>Other releases are live for this instance, or for those that share its copy.</summary>
+    /// <summary>
+    /// Merges the settings again after the rollouts changed for this instance or for instances that share its local
+    /// copy.
+    /// </summary>
     Task RenewAsync();
 }

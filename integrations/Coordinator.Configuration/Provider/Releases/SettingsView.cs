@@ -1,11 +1,14 @@
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Settings that only the code that is called with them sees. Of no effect once it has ended.</summary>
+/// <summary>Settings that are visible only within one call. The view has no effect after it has ended.</summary>
 internal sealed class SettingsView(MergedSettings settings)
 {
     private volatile MergedSettings? _settings = settings;
 
-    /// <summary>Null: it has ended. What was begun in it and goes on has the application's own settings.</summary>
+    /// <summary>
+    /// The settings, or null after the view has ended. Work that outlives the view sees the application's real
+    /// settings.
+    /// </summary>
     public MergedSettings? Settings => _settings;
 
     public void End() => _settings = null;
@@ -13,7 +16,7 @@ internal sealed class SettingsView(MergedSettings settings)
     public static IEnumerable<string> ChildKeys(MergedSettings settings, IEnumerable<string> earlierKeys, string? parentPath) =>
         new Keys(settings).GetChildKeys(settings.IsWhole(parentPath) ? [] : earlierKeys, parentPath);
 
-    /// <summary>.NET's own way to list them, and to sort them.</summary>
+    /// <summary>Reuses .NET's implementation for listing and sorting child keys.</summary>
     private sealed class Keys : ConfigurationProvider
     {
         public Keys(MergedSettings settings) => Data = settings;

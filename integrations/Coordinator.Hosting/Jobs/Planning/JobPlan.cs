@@ -1,23 +1,26 @@
 namespace Coordinator.Hosting.Planning;
 
 /// <summary>
-/// Which run of a job is next, and when. A pure function: instances that see the same come to the same, and whoever sees something older is
-/// refused by the cluster.
+/// Determines the next run of a job and its start time. The function is pure, so instances with the same view reach the
+/// same result. The cluster rejects an instance whose view is out of date.
 /// </summary>
 internal static class JobPlan
 {
-    /// <summary>Instances need a moment to start a run. What is later than that was missed.</summary>
+    /// <summary>
+    /// The delay within which a run counts as on time. A run that cannot start within it counts as missed.
+    /// </summary>
     public static readonly TimeSpan OnTime = TimeSpan.FromMinutes(1);
 
-    /// <param name="now">By the clock of the cluster's leader, as far as it is known.</param>
+    /// <summary>Returns the next step for a job.</summary>
+    /// <param name="now">The estimated time on the cluster leader's clock.</param>
     public static JobStep Next(JobSchedule schedule, PlanRules rules, JobView job, DateTimeOffset now)
     {
-        // Another schedule is in force, or the end of a run is waited for: the cluster tells.
+        // If another schedule is in effect or a run is in progress, wait for an update from the cluster.
         if (!job.IsInForce || job.IsRunning)
             return JobStep.None;
         WaitingAttempt? waiting = job.Waiting is { } one && (one.IsAskedFor || !job.IsPaused) ? one : null;
         DateTimeOffset? due = job.IsPaused ? null : FindDue(schedule, rules, job, now);
-        // What is due later makes up for what was due before: so where each is to have its run, the earlier one is first.
+        // A later run normally replaces an earlier one. With RunAll, the earlier run goes first.
         bool isWaitingFirst = waiting is not null
             && (due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? waiting.Due <= due : waiting.Due >= due));
         if (isWaitingFirst && waiting!.NotBefore <= now)
@@ -31,13 +34,15 @@ internal static class JobPlan
         return at == DateTimeOffset.MaxValue ? JobStep.None : new JobStep(null, at, 0, next);
     }
 
-    /// <summary>What the schedule wants to be started now; null: nothing.</summary>
+    /// <summary>
+    /// Returns the due time of the scheduled run to start now, or <see langword="null"/> if there is none.
+    /// </summary>
     private static DateTimeOffset? FindDue(JobSchedule schedule, PlanRules rules, JobView job, DateTimeOffset now)
     {
         DateTimeOffset floor = Floor(rules, job);
         if (rules.OnMissedRuns == MissedRuns.RunAll)
         {
-            // What the present schedule would have wanted before it was in force counts once.
+            // All occurrences from before the current schedule took effect count as one run.
             DateTimeOffset? before = schedule.UpTo(job.InForceSince < now ? job.InForceSince : now);
             DateTimeOffset? first = before > floor ? before : schedule.After(floor);
             return first <= now ? first : null;
@@ -48,7 +53,7 @@ internal static class JobPlan
         return rules.OnMissedRuns == MissedRuns.Skip && now - Later(last.Value, job.FreeSince) > OnTime ? null : last;
     }
 
-    /// <summary>Only what is due later is still wanted.</summary>
+    /// <summary>Returns the time after which a run must be due in order to still be started.</summary>
     private static DateTimeOffset Floor(PlanRules rules, JobView job) =>
         rules is { OnMissedRuns: not MissedRuns.RunAll, OnOverlap: Overlap.Skip } ? Later(job.DueAfter, job.FreeSince) : job.DueAfter;
 
@@ -61,37 +66,40 @@ internal static class JobPlan
     }
 }
 
-/// <param name="Due">Of the run that is to be started now; null: none is.</param>
-/// <param name="At">When to start it, or to look again.</param>
-/// <param name="Attempt">From 1 on.</param>
-/// <param name="NextDue">The schedule's next moment after that.</param>
+/// <summary>The next action for a job.</summary>
+/// <param name="Due">The due time of the run to start now, or <see langword="null"/> if there is none.</param>
+/// <param name="At">The time at which to start the run or to check again.</param>
+/// <param name="Attempt">The one-based attempt number.</param>
+/// <param name="NextDue">The schedule's next occurrence after this step.</param>
 internal readonly record struct JobStep(DateTimeOffset? Due, DateTimeOffset At, int Attempt, DateTimeOffset? NextDue)
 {
-    /// <summary>Nothing by itself: what the cluster says of the job has to change first.</summary>
+    /// <summary>No action is needed until the cluster reports a change to the job.</summary>
     public static readonly JobStep None = new(null, DateTimeOffset.MaxValue, 0, null);
 }
 
 internal readonly record struct PlanRules(MissedRuns OnMissedRuns, Overlap OnOverlap);
 
-/// <summary>What the cluster says of a job. Times are by the clock of its leader, as far as it is known.</summary>
+/// <summary>The cluster's state of a job. Times use the estimated clock of the cluster's leader.</summary>
 internal sealed record JobView
 {
-    /// <summary>It knows the job by this instance's schedule.</summary>
+    /// <summary>Whether the cluster uses this instance's schedule for the job.</summary>
     public bool IsInForce { get; init; } = true;
 
     public DateTimeOffset InForceSince { get; init; }
 
-    /// <summary>Only what is due later can be started.</summary>
+    /// <summary>Only runs that are due after this time can be started.</summary>
     public DateTimeOffset DueAfter { get; init; }
 
     public bool IsPaused { get; init; }
 
     public bool IsRunning { get; init; }
 
-    /// <summary>When the last run has ended; null: it is not known, or there was none.</summary>
+    /// <summary>
+    /// The time at which the last run ended, or <see langword="null"/> if it is unknown or there was no run.
+    /// </summary>
     public DateTimeOffset? FreeSince { get; init; }
 
-    /// <summary>A run that is to be started again, or was asked for; null: none.</summary>
+    /// <summary>The pending retry or manually requested run, or <see langword="null"/> if there is none.</summary>
     public WaitingAttempt? Waiting { get; init; }
 }
 

@@ -4,8 +4,8 @@ using Cronos;
 namespace Coordinator.Hosting.Planning;
 
 /// <summary>
-/// The moments at which a job is due: a cron expression in a time zone, or an interval. All instances find the same ones, however often they
-/// are started, as an interval counts from midnight UTC of 1 January 1970 and not from a start.
+/// The times at which a job is due, defined by a cron expression in a time zone or by an interval. An interval counts
+/// from the Unix epoch instead of the process start, so all instances compute the same times.
 /// </summary>
 internal sealed class JobSchedule
 {
@@ -13,7 +13,10 @@ internal sealed class JobSchedule
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(1);
 
-    /// <summary>To look back: each so long that a few moments are in it, if there was none in the one before.</summary>
+    /// <summary>
+    /// Increasing windows for the backward search. Each window contains only a few occurrences if the previous one
+    /// contained none.
+    /// </summary>
     private static readonly TimeSpan[] Windows =
         [TimeSpan.FromMinutes(1), TimeSpan.FromHours(1), TimeSpan.FromDays(1), TimeSpan.FromDays(32), TimeSpan.FromDays(366), TimeSpan.FromDays(40 * 366)];
 
@@ -24,11 +27,16 @@ internal sealed class JobSchedule
     private JobSchedule(string text, CronExpression? cron, TimeSpan interval, TimeZoneInfo zone) =>
         (Text, _cron, _interval, _zone) = (text, cron, interval, zone);
 
-    /// <summary>Says all that decides when the job is due: two instances with one text agree.</summary>
+    /// <summary>The canonical text of the schedule. Instances with the same text compute the same due times.</summary>
     public string Text { get; }
 
-    /// <param name="job">Decides what an H in the expression stands for, so that jobs of one schedule are spread.</param>
-    /// <exception cref="FormatException">Says what is wrong, and with what.</exception>
+    /// <summary>Parses a schedule.</summary>
+    /// <param name="job">
+    /// The job name, which seeds any <c>H</c> field so that jobs with the same schedule are spread out.
+    /// </param>
+    /// <exception cref="FormatException">
+    /// The schedule or time zone is invalid. The message identifies the problem.
+    /// </exception>
     public static JobSchedule Parse(string schedule, string timeZone, string job)
     {
         string text = string.Join(' ', schedule.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
@@ -37,27 +45,32 @@ internal sealed class JobSchedule
         {
             return interval >= IntervalMin
                 ? new JobSchedule(text, null, interval, zone)
-                : throw new FormatException($"Schedule is \"{text}\": an interval is 1s at the least.");
+                : throw new FormatException($"Schedule \"{text}\" is too short. The minimum interval is 1s.");
         }
         CronExpression cron = ParseCron(text, job);
         if (cron.GetNextOccurrence(DateTimeOffset.UnixEpoch, zone) is null)
-            throw new FormatException($"Schedule is \"{text}\", which is never: there is no such day.");
+            throw new FormatException($"Schedule \"{text}\" never occurs because the date does not exist.");
         return new JobSchedule(zone == TimeZoneInfo.Utc ? text : $"{text} {timeZone.Trim()}", cron, default, zone);
     }
 
-    /// <summary>The first moment after that one; null: there is none.</summary>
+    /// <summary>
+    /// Returns the first occurrence after <paramref name="time"/>, or <see langword="null"/> if there is none.
+    /// </summary>
     public DateTimeOffset? After(DateTimeOffset time) => _cron is null
         ? Multiple(time, 1)
         : Next(_cron, time);
 
-    /// <summary>The last moment up to that one, itself included; null: there was none.</summary>
+    /// <summary>
+    /// Returns the last occurrence at or before <paramref name="time"/>, or <see langword="null"/> if there is none.
+    /// </summary>
     public DateTimeOffset? UpTo(DateTimeOffset time) => _cron is null ? Multiple(time, 0) : Last(_cron, time);
 
-    /// <summary>As a clock on the wall there shows it.</summary>
+    /// <summary>Converts a time to the schedule's time zone.</summary>
     public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
 
     /// <summary>
-    /// By looking ahead from before: what Cronos finds by looking back is not the same where clocks leave out an hour.
+    /// Finds the last occurrence by searching forward from an earlier time. The backward search of Cronos gives
+    /// different results when daylight saving skips an hour.
     /// </summary>
     private DateTimeOffset? Last(CronExpression cron, DateTimeOffset time)
     {
@@ -73,7 +86,10 @@ internal sealed class JobSchedule
         return null;
     }
 
-    /// <summary>Where clocks change, Cronos may answer with the very moment that it was asked about, or one before: then it is asked again from later on.</summary>
+    /// <summary>
+    /// Finds the next occurrence. Around a daylight saving transition, Cronos can return the given time or an earlier
+    /// one, so the search is repeated from a later time.
+    /// </summary>
     private DateTimeOffset? Next(CronExpression cron, DateTimeOffset after)
     {
         DateTimeOffset? next = cron.GetNextOccurrence(after, _zone);
@@ -92,13 +108,12 @@ internal sealed class JobSchedule
     {
         string[] fields = text.Split(' ');
         if (text.Length == 0)
-            throw new FormatException($"Schedule is missing. It is a cron expression or an interval, such as {Examples}.");
+            throw new FormatException($"Schedule is required. Specify a cron expression or an interval, such as {Examples}.");
         if (!text.StartsWith('@') && fields.Length is not (5 or 6))
         {
-            string hint = fields.Length == 7 ? " The year that Quartz has as a seventh is none of them." : "";
+            string hint = fields.Length == 7 ? " The seventh field of Quartz (the year) is not supported." : "";
             throw new FormatException(
-                $"Schedule is \"{text}\". A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six "
-                + $"with the second before them.{hint} Examples are {Examples}.");
+                $"Schedule \"{text}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six " + $"with the second first.{hint} Examples: {Examples}.");
         }
         try
         {
@@ -107,7 +122,7 @@ internal sealed class JobSchedule
             {
                 return CronExpression.Parse(text, format);
             }
-            // It has an H. To give a seed in any case would spread "@daily", too.
+            // The expression contains H. Always passing a seed would also randomize macros such as "@daily".
             catch (MissingSeedException)
             {
                 return CronExpression.Parse(text, format, SeedOf(job));
@@ -115,9 +130,9 @@ internal sealed class JobSchedule
         }
         catch (CronFormatException e)
         {
-            // Which field, and what it may be, comes last.
+            // The end of the message names the field and its allowed values.
             string problem = e.Message[(e.Message.IndexOf(". ", StringComparison.Ordinal) + 1)..].Trim();
-            throw new FormatException($"Schedule is \"{text}\", which is no cron expression. {problem}", e);
+            throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}", e);
         }
     }
 
@@ -132,11 +147,11 @@ internal sealed class JobSchedule
         catch (Exception e) when (e is TimeZoneNotFoundException or InvalidTimeZoneException or System.Security.SecurityException)
         {
             throw new FormatException(
-                $"TimeZone is \"{name}\", which this machine doesn't know. Names are such as \"Europe/Berlin\"; a small container image may need the package tzdata.", e);
+                $"TimeZone \"{name}\" was not found on this machine. Use a name such as \"Europe/Berlin\". A minimal container image might need the tzdata package.", e);
         }
     }
 
-    /// <summary>The same in every process, which .NET's own hashes are not.</summary>
+    /// <summary>Computes a hash that is the same in every process, unlike .NET's string hash codes.</summary>
     private static int SeedOf(string job)
     {
         uint hash = 2166136261;

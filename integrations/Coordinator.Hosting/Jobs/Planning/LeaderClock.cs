@@ -3,10 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting.Planning;
 
 /// <summary>
-/// How the clock of the cluster's leader, which lets no run begin too early, differs from this instance's. Nobody tells it outright: a refusal
-/// shows that the leader's is behind, and a run that begins, that it is not further behind. One that is ahead is not followed: no run begins
-/// before its time by either clock. What was learned is forgotten after a while, as clocks are set, and other silos come to lead. Thread-safe.
+/// Estimates how far the cluster leader's clock, which prevents early runs, is behind this instance's clock. This class
+/// is thread-safe.
 /// </summary>
+/// <remarks>
+/// The offset is inferred. A rejected start shows that the leader's clock is behind, and a started run bounds how far.
+/// A leader's clock that is ahead is ignored, so that no run starts early by either clock. The estimate expires after a
+/// while, because clocks are adjusted and the leader changes.
+/// </remarks>
 internal sealed class LeaderClock
 {
     private static readonly TimeSpan Memory = TimeSpan.FromDays(2);
@@ -16,15 +20,18 @@ internal sealed class LeaderClock
     private TimeSpan _ahead;
     private DateTimeOffset _learnedAt = DateTimeOffset.MinValue;
 
-    /// <summary>The leader's time when this instance's is <paramref name="own"/>.</summary>
+    /// <summary>Converts this instance's time <paramref name="own"/> to the leader's time.</summary>
     public DateTimeOffset Of(DateTimeOffset own) => own - AheadAt(own);
 
-    /// <summary>This instance's time when the leader's is <paramref name="leaders"/>.</summary>
-    /// <param name="own">Its time now.</param>
+    /// <summary>Converts the leader's time <paramref name="leaders"/> to this instance's time.</summary>
+    /// <param name="own">This instance's current time.</param>
     public DateTimeOffset OwnAt(DateTimeOffset leaders, DateTimeOffset own) =>
         leaders > DateTimeOffset.MaxValue - TimeSpan.FromDays(2) ? leaders : leaders + AheadAt(own);
 
-    /// <summary>What was due then was not due yet by the leader's clock. The next look is a little later, each time by more.</summary>
+    /// <summary>
+    /// Records that a run was not yet due on the leader's clock. Each rejection delays the next attempt by a larger
+    /// step.
+    /// </summary>
     public void NotDueYet(DateTimeOffset due, DateTimeOffset own)
     {
         lock (_gate)
@@ -34,7 +41,10 @@ internal sealed class LeaderClock
         }
     }
 
-    /// <summary>By the leader's clock it was that late, or later, when this instance's showed <paramref name="own"/>.</summary>
+    /// <summary>
+    /// Records that the leader's clock showed at least <paramref name="leaders"/> when this instance's clock showed
+    /// <paramref name="own"/>.
+    /// </summary>
     public void Seen(DateTimeOffset leaders, DateTimeOffset own)
     {
         lock (_gate)
