@@ -26,8 +26,8 @@ public sealed class ClusterRestoreTests
     {
         Assert.Contains("group 1 is missing", Problem(Groups, Files[0], Files[2]), StringComparison.Ordinal);
         Assert.Contains("groups 1, 2 are missing", Problem(Groups, Files[0]), StringComparison.Ordinal);
-        Assert.Contains("group 2 is there 2 times", Problem(Groups, [.. Files, Of(2, isHeld: true)]), StringComparison.Ordinal);
-        Assert.Contains("groups 1, 2 are there too, and Coordinator:Groups is 1", Problem(1, Files), StringComparison.Ordinal);
+        Assert.Contains("there are 2 files for group 2", Problem(Groups, [.. Files, Of(2, isHeld: true)]), StringComparison.Ordinal);
+        Assert.Contains("groups 1, 2 are also present, but Coordinator:Groups is 1", Problem(1, Files), StringComparison.Ordinal);
         Assert.Contains("group 0 is missing", Problem(1, Files[1]), StringComparison.Ordinal);
         Guid other = Guid.NewGuid();
         string clusters = Problem(Groups, Files[0], Of(1, other), Files[2])!;

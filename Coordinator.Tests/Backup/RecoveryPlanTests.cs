@@ -132,11 +132,11 @@ public sealed class RecoveryPlanTests
     {
         Survivor one = Peer(1, 11, 1);
         Assert.Contains("different clusters", Refusal([one], [one with { ClusterId = Guid.Empty }]), StringComparison.Ordinal);
-        Assert.Contains("is there twice", Refusal([one], [one]), StringComparison.Ordinal);
-        Assert.Contains("hold no peer of the group", Refusal(), StringComparison.Ordinal);
+        Assert.Contains("so one of them is a copy", Refusal([one], [one]), StringComparison.Ordinal);
+        Assert.Contains("contain no peer of the requested group", Refusal(), StringComparison.Ordinal);
         var damaged = new SurvivingDatabase("b", one.ClusterId, [], [new DamagedPeer("b", one.Key, "table log: checksum")]);
         Assert.Contains(
-            "No peer is left whole. Peer 3/1 in b: table log: checksum", Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([damaged])).Message, StringComparison.Ordinal);
+            "All peers are corrupt. Peer 3/1 in b: table log: checksum", Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([damaged])).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public sealed class RecoveryPlanTests
         var raise = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = FeatureLevels.Known + 1 } };
         one = one with { Stored = one.Stored with { Entries = [Entry(11, 1, raise)] } };
         var refused = Assert.Throws<RecoveryException>(() => Plan(one));
-        Assert.Contains("use a later one", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("Use a newer version", refused.Message, StringComparison.Ordinal);
     }
 
     private static Task<StorageMark> WitnessAsync(DirectoryInfo folder, Survivor of, long writeSeq) =>

@@ -52,7 +52,7 @@ public sealed class RestoredBootstrapTests
     {
         GroupStartException refused = Assert.Throws<GroupStartException>(
             () => RestoredBootstrap.PeersOf(Found(Restore()), Silos[1], Restore("green")));
-        Assert.Contains("another first state of group 1", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("group 1 produced a different initial state", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -61,12 +61,12 @@ public sealed class RestoredBootstrapTests
         RestoreOrder own = Order(Restore());
         Assert.Null(RestoreAgreement.Between("c", Order(Restore()), own));
         Assert.Null(RestoreAgreement.Between("c", null, null));
-        Assert.Contains("Silo c is to restore nothing, this one group 0 of the file", RestoreAgreement.Between("c", null, own), StringComparison.Ordinal);
-        Assert.Contains("Silo c is to restore group 0", RestoreAgreement.Between("c", own, null), StringComparison.Ordinal);
-        Assert.Contains("Silo c is to restore group 1 of the file", Differs(Restore("green")), StringComparison.Ordinal);
-        Assert.Contains("with --floor 5, this one with --floor 0", Differs(Restore() with { Floor = 5 }), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore nothing, but this server is set to restore group 0 from the file", RestoreAgreement.Between("c", null, own), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore group 0", RestoreAgreement.Between("c", own, null), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore group 1 from the file", Differs(Restore("green")), StringComparison.Ordinal);
+        Assert.Contains("with --floor 5, but this server is set to restore with --floor 0", Differs(Restore() with { Floor = 5 }), StringComparison.Ordinal);
         Assert.Contains(
-            "with --hold-back 1.00:01:00, this one with --hold-back 00:00:07", Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
+            "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:00:07", Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
         string? Differs(ClusterRestore theirs) => RestoreAgreement.Between("c", Order(theirs), own);
     }
 
@@ -81,7 +81,7 @@ public sealed class RestoredBootstrapTests
         Assert.NotNull(RestoreAgreement.With(restored, Order(Restore("green")), isListed: false));
         var empty = new ClusterBootstrap { ClusterId = restored.ClusterId };
         Assert.Null(RestoreAgreement.With(empty, own: null, isListed: true));
-        Assert.Contains("has restored nothing", RestoreAgreement.With(empty, Order(Restore()), isListed: false), StringComparison.Ordinal);
+        Assert.Contains("and restored nothing", RestoreAgreement.With(empty, Order(Restore()), isListed: false), StringComparison.Ordinal);
     }
 
     private static ClusterBootstrap Found(ClusterRestore restore) =>

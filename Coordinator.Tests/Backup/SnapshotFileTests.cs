@@ -89,19 +89,19 @@ public sealed class SnapshotFileTests
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         file[at] ^= 1;
         var refused = Assert.Throws<InvalidDataException>(() => SnapshotFile.Parse(Sealed(file)));
-        Assert.Contains("not what it holds", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("header does not match the state", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public void The_error_message_identifies_the_kind_of_corruption()
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
-        Assert.Contains("no snapshot file", MessageOf(new byte[200]), StringComparison.Ordinal);
+        Assert.Contains("signature of a snapshot file", MessageOf(new byte[200]), StringComparison.Ordinal);
         Assert.Contains("SHA-256", MessageOf(With(file, 200)), StringComparison.Ordinal);
         byte[] later = [.. file];
         later[20] = 2;
-        Assert.Contains("format version is 2", MessageOf(Sealed(later)), StringComparison.Ordinal);
-        Assert.Contains("state cannot be read", MessageOf(Sealed(With(file, 200))), StringComparison.Ordinal);
+        Assert.Contains("has format version 2", MessageOf(Sealed(later)), StringComparison.Ordinal);
+        Assert.Contains("state in the file cannot be read", MessageOf(Sealed(With(file, 200))), StringComparison.Ordinal);
     }
 
     private static string MessageOf(byte[] file) => Assert.Throws<InvalidDataException>(() => SnapshotFile.Parse(file)).Message;

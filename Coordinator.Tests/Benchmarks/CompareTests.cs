@@ -18,10 +18,10 @@ public sealed class CompareTests
     }
 
     [Theory]
-    [InlineData("there is no locks; allowed are lock, ", "--rows", "locks")]
+    [InlineData("unknown value locks. Valid values are lock, ", "--rows", "locks")]
     [InlineData("0 is not a number from 1 to 600", "--seconds", "0")]
-    [InlineData("There is no option --fast", "--fast", "yes")]
-    [InlineData("--json has no value", "--json")]
+    [InlineData("Unknown option --fast", "--fast", "yes")]
+    [InlineData("--json requires a value", "--json")]
     public void Invalid_arguments_are_named_in_the_error(string problem, params string[] words)
     {
         Assert.Null(CompareOptions.Parse(words, out string said));

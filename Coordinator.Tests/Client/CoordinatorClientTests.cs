@@ -301,7 +301,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = Connect(silo, options => options.LoggerFactory = log);
         await client.Configuration.PutAsync("k", "v").WaitAsync(Patience);
         Assert.Equal(2, silo.Accepted);
-        Assert.Contains(log.Lines, line => line.Id == 4001 && line.Text.Contains("can't be read", StringComparison.Ordinal));
+        Assert.Contains(log.Lines, line => line.Id == 4001 && line.Text.Contains("sent an invalid frame", StringComparison.Ordinal));
     }
 
     [Fact]

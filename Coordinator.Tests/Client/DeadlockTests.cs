@@ -39,7 +39,7 @@ public sealed class DeadlockTests
         long a = _a.Opened[0].Id;
         long b = _b.Opened[0].Id;
         Assert.Equal(
-            $"This client waits for \"x\" behind session {a}, which waits for \"y\" behind session {b}, which waits for \"z\" behind this client.",
+            $"This client is waiting for \"x\" behind session {a}, which is waiting for \"y\" behind session {b}, which is waiting for \"z\" behind this client.",
             found.Cycle);
         Assert.False(_c.Completed.ContainsKey(waiting[2]));
     }

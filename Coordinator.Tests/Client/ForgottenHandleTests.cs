@@ -29,7 +29,7 @@ public sealed class ForgottenHandleTests
 
         await AcquireAsync(cluster.CreateClient("next"), kind).WaitAsync(Patience);
         Assert.Contains(log.Lines, line => line.Level == LogLevel.Warning
-            && line.Text.Contains("\"a\"", StringComparison.Ordinal) && line.Text.Contains("forgotten", StringComparison.Ordinal));
+            && line.Text.Contains("\"a\"", StringComparison.Ordinal) && line.Text.Contains("garbage-collected without being disposed", StringComparison.Ordinal));
     }
 
     [Fact]

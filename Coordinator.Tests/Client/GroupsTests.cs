@@ -219,7 +219,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(1, session.Group);
         await using LockHandle handle = await session.Locks.AcquireAsync(OfGroup1, Patience);
         CoordinatorException refused = await RefusedAsync(() => session.Locks.AcquireAsync(OfGroup0, Patience));
-        Assert.Contains("create a session for its namespace", refused.Message);
+        Assert.Contains("Create a session for the request's namespace", refused.Message);
         await RefusedAsync(() => session.Configuration.PutAsync(OfGroup2, "x"));
         await Assert.ThrowsAsync<ArgumentException>(() => _client.Sessions.CreateAsync(inNamespace: "orders/1"));
         await session.DisposeAsync();

@@ -42,7 +42,7 @@ public sealed class HandleTests
 
         LockNotAcquiredException late = await Assert.ThrowsAsync<LockNotAcquiredException>(() => cluster.CreateClient().Locks.AcquireAsync("job", once));
 
-        Assert.Contains("kept from everybody for 00:10:00", late.Message, StringComparison.Ordinal);
+        Assert.Contains("unavailable for another 00:10:00", late.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => client.Semaphores.AcquireAsync("s", 3, options: once));
         await Assert.ThrowsAsync<ArgumentException>(() => client.ReaderWriterLocks.AcquireReadLockAsync("job", once));
     }

@@ -66,7 +66,7 @@ public sealed class KeptLockTests
     {
         Holding holding = Acquire();
         Ask();
-        Assert.Equal([(holding, "Somebody else wants it.")], _host.Asked);
+        Assert.Equal([(holding, "Another client requested the lock.")], _host.Asked);
         Assert.Empty(_host.Sent);
         object released = _host.Submit(new ReleaseOperation(holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);

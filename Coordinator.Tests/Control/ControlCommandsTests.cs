@@ -35,14 +35,14 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string[] import = ["config", "import", json, env, "--prefix", "files/"];
 
         ControlResult trial = await Program.AskAsync([.. import, "--dry-run"]);
-        Assert.Equal("+ files/Name = Süd\n+ files/Shop/Currency = CHF\n+ files/Shop/Sizes = [\"S\",\"M\"]\n3 to write, 0 to delete, 0 the same\n", trial.Output);
+        Assert.Equal("+ files/Name = Süd\n+ files/Shop/Currency = CHF\n+ files/Shop/Sizes = [\"S\",\"M\"]\n3 to write, 0 to delete, 0 unchanged\n", trial.Output);
         Assert.Equal(0, await group.Client.Configuration.CountAsync("files/"));
 
-        Assert.Equal("3 written, 0 deleted, 0 the same\n", (await Program.AskAsync(import)).Output);
+        Assert.Equal("3 written, 0 deleted, 0 unchanged\n", (await Program.AskAsync(import)).Output);
         string exported = Path.Combine(_folder, "exported.json");
         Assert.Equal(0, await Program.RunHereAsync("config", "export", "--prefix", "files/", "--file", exported));
         await group.Client.Configuration.PutAsync("files/Old", "1");
-        Assert.Equal("0 written, 1 deleted, 3 the same\n", (await Program.AskAsync("config", "import", exported, "--prefix", "files/", "--delete")).Output);
+        Assert.Equal("0 written, 1 deleted, 3 unchanged\n", (await Program.AskAsync("config", "import", exported, "--prefix", "files/", "--delete")).Output);
     }
 
     /// <summary>
@@ -80,7 +80,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         ControlResult refused = await Program.AskAsync("config", "import", good, bad, "--prefix", "bad/");
 
         Assert.Equal(2, refused.Code);
-        Assert.Contains("bad.json can't be read.", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("bad.json cannot be parsed.", refused.Error, StringComparison.Ordinal);
         Assert.Contains("(line 3, column 7)", refused.Error, StringComparison.Ordinal);
         Assert.Equal(0, await group.Client.Configuration.CountAsync("bad/"));
     }
@@ -227,7 +227,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
 
         ControlResult broken = await Program.AskAsync("config", "put", "whole/Shop", "{\"Max\":20");
         Assert.Equal(0, broken.Code);
-        Assert.Contains("looks like JSON, and is none", broken.Error, StringComparison.Ordinal);
+        Assert.Contains("looks like JSON but is invalid", broken.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -237,8 +237,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
 
         ControlResult empty = await Program.RunAsync("config", "export", "--prefix", "Exists");
 
-        Assert.Contains("There are keys below \"exists/\"", empty.Error, StringComparison.Ordinal);
-        Assert.Contains("There are keys below \"exists/\"", (await Program.AskAsync("config", "ls", "Exists/")).Error, StringComparison.Ordinal);
+        Assert.Contains("Keys exist under \"exists/\"", empty.Error, StringComparison.Ordinal);
+        Assert.Contains("Keys exist under \"exists/\"", (await Program.AskAsync("config", "ls", "Exists/")).Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -257,7 +257,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         ControlResult refused = await Program.AskAsync("config", "put", "put/a", "--timeout=5s");
 
         Assert.Equal(2, refused.Code);
-        Assert.Contains("behind --", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("after --", refused.Error, StringComparison.Ordinal);
         Assert.Equal("1", (await group.Client.Configuration.GetAsync("put/a"))!.GetString());
         Assert.Equal(0, await Program.RunHereAsync("config", "put", "put/a", "--", "--timeout=5s"));
         Assert.Equal("--timeout=5s", (await group.Client.Configuration.GetAsync("put/a"))!.GetString());
@@ -438,7 +438,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(new ControlResult(0, "", ""), await Program.RunAsync([.. passing, "--", "false"]));
         ControlResult told = await Program.RunAsync([.. passing, "--verbose", "--", "false"]);
         Assert.Equal((0, ""), (told.Code, told.Output));
-        Assert.Contains($"/{first.Id} has been running it for", told.Error, StringComparison.Ordinal);
+        Assert.Contains($"/{first.Id} has been running the job for", told.Error, StringComparison.Ordinal);
 
         using Process second = Program.Start(line);
         long session = (await group.Client.Locks.DescribeAsync("reports/nightly"))!.Holders.Single().SessionId;
@@ -486,7 +486,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal([token], (await group.Client.Leases.DescribeAsync("leases/a b"))!.Holders.Select(holder => holder.FencingToken));
         Assert.Equal(1, await Program.RunHereAsync("lease", "acquire", "leases/a b", "--ttl", "5m"));
         ControlResult other = await Program.AskAsync("force-release", "leases/a b", "--reason", "a test", "--token", $"{token + 1}");
-        Assert.Equal((1, $"coordctl: nobody holds leases/a b with token {token + 1}.\n"), (other.Code, other.Error));
+        Assert.Equal((1, $"coordctl: leases/a b is not held with token {token + 1}.\n"), (other.Code, other.Error));
         Assert.Equal(0, await Program.RunHereAsync("lease", "release", "leases/a b", taken.Output.Trim()));
         Assert.Null(await group.Client.Leases.DescribeAsync("leases/a b"));
     }
@@ -566,7 +566,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             ControlResult refused = await Program.AskAsync("config", "import", file, "--prefix", folder);
 
             Assert.Equal(1, refused.Code);
-            Assert.Contains($"\"{folder}/Other\" was refused", refused.Error, StringComparison.Ordinal);
+            Assert.Contains($"\"{folder}/Other\" was rejected", refused.Error, StringComparison.Ordinal);
             Assert.Equal(0, await group.Client.Configuration.CountAsync($"{folder}/"));
         }
         finally
@@ -619,7 +619,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         ControlResult refused = await Program.AskAsync("end-hold-back");
         Assert.Equal(2, refused.Code);
-        Assert.Contains("may still work", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("may still be running", refused.Error, StringComparison.Ordinal);
         Assert.Equal("Group 0 grants.\n", (await Program.AskAsync("end-hold-back", "--former-holders-stopped")).Output);
     }
 
@@ -667,7 +667,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string error = await held.StandardError.ReadToEndAsync();
         await held.WaitForExitAsync();
         Assert.Equal(isReplaced ? 0 : 137, held.ExitCode);
-        Assert.Equal(!isReplaced, error.Contains("The access token has ended", StringComparison.Ordinal));
+        Assert.Equal(!isReplaced, error.Contains("The access token has expired or was revoked", StringComparison.Ordinal));
         if (isReplaced)
             Assert.Equal(HttpStatusCode.NotFound, (await AskAsOperatorAsync("GET", "/v1/locks/nightly")).Status);
 
@@ -769,7 +769,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         ControlResult refused = await Program.AskAsync("config", "import", "a.json");
 
         Assert.Equal(2, refused.Code);
-        Assert.Equal("coordctl: Option '--prefix' is required. \"coordctl config import --help\" tells more.\n", refused.Error);
+        Assert.Equal("coordctl: Option '--prefix' is required. Run \"coordctl config import --help\" for usage.\n", refused.Error);
         Assert.Equal(125, await Program.RunHereAsync("lock", "a"));
         Assert.Equal(2, await Program.RunHereAsync("conf", "get", "x"));
     }
@@ -786,7 +786,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         while (status.Code == 1 && !patience.IsCancellationRequested);
 
         Assert.Equal(0, status.Code);
-        Assert.Contains("program ", status.Output, StringComparison.Ordinal);
+        Assert.Contains("version ", status.Output, StringComparison.Ordinal);
     }
 
     private static void ProgramOf(string path, string says)

@@ -84,7 +84,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(7, await CallAsync(machine, "@daily"));
         Assert.Equal(0, await CallAsync(machine, "@daily"));
-        Assert.Contains("one has run it, and it has failed: exit code 7", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("The job failed on one: exit code 7", Assert.Single(_told), StringComparison.Ordinal);
 
         await _cluster.SkipAsync(TimeSpan.FromDays(1));
         Do = (run, failures) => Task.FromResult(failures == 2
@@ -106,7 +106,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         await signal.CancelAsync();
         Assert.Equal(7, await call);
         Assert.Single(_runs);
-        Assert.Contains("not tried again here", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("will not be retried on this machine", Assert.Single(_told), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         _cluster.CrashAll();
         end.SetResult(Succeeded);
         await _cluster.AdvanceAsync(2 * Minute);
-        Assert.Contains(_told, line => line.Contains("has not heard yet", StringComparison.Ordinal));
+        Assert.Contains(_told, line => line.Contains("has not recorded the run's result yet", StringComparison.Ordinal));
         _cluster.Restart();
         await _cluster.AdvanceAsync(Minute);
 
@@ -155,7 +155,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *"));
         Assert.Equal(0, await CallAsync(machine, "0 3 * * *"));
         CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => CallAsync(machine, "0 2 * * *"));
-        Assert.Contains("\"0 3 * * *\", and not \"0 2 * * *\" any more", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("from \"0 2 * * *\" to \"0 3 * * *\"", refused.Message, StringComparison.Ordinal);
         Assert.Contains("--restore", refused.Message, StringComparison.Ordinal);
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *", options: new CrontabOptions(Restore: true)));
         Assert.Equal("0 2 * * *", (await machine.Jobs.GetAsync(Job))!.Schedule);

@@ -56,7 +56,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
         }
 
         Assert.False(Directory.Exists($"/proc/{ids[0]}"));
-        Assert.EndsWith($"process {ids[1]}.", await told, StringComparison.Ordinal);
+        Assert.EndsWith($"before releasing: {ids[1]}.", await told, StringComparison.Ordinal);
         Assert.Single((await group.Client.Locks.DescribeAsync("signals/a"))!.Holders);
 
         UnixSignals.Send(int.Parse(ids[1], CultureInfo.InvariantCulture), UnixSignal.Kill);

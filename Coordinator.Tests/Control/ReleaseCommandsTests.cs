@@ -24,13 +24,13 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", refused.Error, StringComparison.Ordinal);
 
         ControlResult released = await RunAsync("config", "release", "shell/", "--file", FileOf("6"), "--first", "canary");
-        Assert.StartsWith("1 setting is changed for instances with the label canary (release ", released.Output, StringComparison.Ordinal);
+        Assert.StartsWith("1 setting was changed for instances with the label canary (release ", released.Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.Contains("for canary", (await RunAsync("config", "releases")).Output, StringComparison.Ordinal);
 
-        Assert.StartsWith("1 setting is changed everywhere", (await RunAsync("config", "publish", "shell/")).Output, StringComparison.Ordinal);
+        Assert.StartsWith("1 setting was changed for all instances", (await RunAsync("config", "publish", "shell/")).Output, StringComparison.Ordinal);
         Assert.Equal("6", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
-        Assert.Equal("Nothing is changed: the settings are so already.\n", (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
+        Assert.Equal("Nothing was changed. The settings already have these values.\n", (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
         using CancellationTokenSource patience = new(ServedGroup.Patience);
         string instances;
         // A new leader learns about an instance only when the instance reports again.
@@ -42,13 +42,13 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         // A script whose own rollout changed nothing must not drop another rollout.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
         string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
-        Assert.EndsWith("It was live for all; set back: shell/Shop/Items\n", (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
+        Assert.EndsWith("It had been published to all instances. Reverted: shell/Shop/Items\n", (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
-        Assert.StartsWith("Nothing is changed", (await RunAsync("config", "drop", "shell/")).Output, StringComparison.Ordinal);
+        Assert.StartsWith("Nothing was changed", (await RunAsync("config", "drop", "shell/")).Output, StringComparison.Ordinal);
 
         ControlResult mistyped = await RunAsync("config", "release", "shell/", "--file", FileOf("7"), "--first", "canry");
         Assert.Equal((0, ""), (mistyped.Code, released.Error));
-        Assert.Contains("has the label canry, so nobody has the release until one starts. Labels in use: canary.", mistyped.Error, StringComparison.Ordinal);
+        Assert.Contains("has the label canry, so the rollout has no effect until one starts. Labels in use: canary.", mistyped.Error, StringComparison.Ordinal);
         Assert.Equal(1, await Program.RunHereAsync("config", "drop", "none/"));
     }
 

@@ -48,12 +48,12 @@ public sealed class TimeTextTests
         Assert.Equal(taken, TimeText.Parse(text, Now, Berlin).ToString());
 
     [Theory]
-    [InlineData("12/20/2026 14:00", "is no time: write")]
-    [InlineData("25:00", "is no time: write")]
-    [InlineData("2026-12-20 14:00 Atlantis", "is no time: write")]
-    [InlineData("", "is no time: write")]
-    [InlineData("2026-03-29 02:30", "There was no 2026-03-29 02:30 in Europe/Berlin")]
-    [InlineData("2026-10-25 02:30", "write \"2026-10-25 02:30:00 +02:00\" or \"2026-10-25 02:30:00 +01:00\"")]
+    [InlineData("12/20/2026 14:00", "is not a valid time. Use")]
+    [InlineData("25:00", "is not a valid time. Use")]
+    [InlineData("2026-12-20 14:00 Atlantis", "is not a valid time. Use")]
+    [InlineData("", "is not a valid time. Use")]
+    [InlineData("2026-03-29 02:30", "2026-03-29 02:30 does not exist in Europe/Berlin")]
+    [InlineData("2026-10-25 02:30", "Use \"2026-10-25 02:30:00 +02:00\" or \"2026-10-25 02:30:00 +01:00\"")]
     public void An_invalid_or_ambiguous_time_is_rejected_with_guidance(string text, string told) =>
         Assert.Contains(told, Assert.Throws<FormatException>(() => TimeText.Parse(text, Now, Berlin)).Message, StringComparison.Ordinal);
 }

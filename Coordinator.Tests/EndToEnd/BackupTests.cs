@@ -29,11 +29,11 @@ public sealed class BackupTests
             string saved = await RunAsync(ExitCode.Stopped, "snapshot", "save", file, "--url", before.Address.ToString());
             Assert.Contains("keys           1,", saved, StringComparison.Ordinal);
             string again = await RunAsync(ExitCode.Failed, "snapshot", "save", file, "--url", before.Address.ToString());
-            Assert.Contains("is there already", again, StringComparison.Ordinal);
+            Assert.Contains("already exists", again, StringComparison.Ordinal);
             Assert.Equal([file], Directory.GetFiles(before.Folder));
             await silo.StopAsync();
         }
-        Assert.Contains(": whole", await RunAsync(ExitCode.Stopped, "snapshot", "show", file), StringComparison.Ordinal);
+        Assert.Contains(": valid", await RunAsync(ExitCode.Stopped, "snapshot", "show", file), StringComparison.Ordinal);
 
         using SiloHome after = new();
         await using SiloProcess restored = SiloProcess.Start(after, "--restore", file, "--hold-back", "1s");
@@ -44,7 +44,7 @@ public sealed class BackupTests
         // A second restore must fail, because it would overwrite the data of the first start.
         await using SiloProcess twice = SiloProcess.Start(after, "--restore", file);
         Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
-        Assert.Contains("start without --restore", twice.Output, StringComparison.Ordinal);
+        Assert.Contains("Start without --restore", twice.Output, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -62,17 +62,17 @@ public sealed class BackupTests
             Assert.Contains("group 0 of cluster", saved, StringComparison.Ordinal);
             Assert.Contains("group 1 of cluster", saved, StringComparison.Ordinal);
             string again = await RunAsync(ExitCode.Failed, "snapshot", "save", folder, "--all", "--url", before.Address.ToString());
-            Assert.Contains("is there already", again, StringComparison.Ordinal);
+            Assert.Contains("already exists", again, StringComparison.Ordinal);
             Assert.Equal([folder], Directory.GetFileSystemEntries(before.Folder).Where(path => path != before.DataFolder));
             await silo.StopAsync();
         }
-        Assert.Equal(2, (await RunAsync(ExitCode.Stopped, "snapshot", "show", folder)).Split(": whole").Length - 1);
+        Assert.Equal(2, (await RunAsync(ExitCode.Stopped, "snapshot", "show", folder)).Split(": valid").Length - 1);
 
         using SiloHome after = new();
         await using (SiloProcess fewer = SiloProcess.Start(after, "--restore", folder))
         {
             Assert.Equal((int)ExitCode.BadSnapshot, await fewer.ExitAsync());
-            Assert.Contains("group 1 is there too, and Coordinator:Groups is 1", fewer.Output, StringComparison.Ordinal);
+            Assert.Contains("group 1 is also present, but Coordinator:Groups is 1", fewer.Output, StringComparison.Ordinal);
         }
         await using (SiloProcess restored = SiloProcess.Start(after, "--Coordinator:Groups=2", "--restore", folder, "--hold-back", "1s"))
         {
@@ -84,11 +84,11 @@ public sealed class BackupTests
 
         string rebuilt = Path.Combine(after.Folder, "rebuilt");
         Assert.Contains(
-            "A quorum is left", await RunAsync(ExitCode.Failed, "recover", "rebuild", rebuilt, "--data", after.DataFolder, "--all"),
+            "A quorum remains", await RunAsync(ExitCode.Failed, "recover", "rebuild", rebuilt, "--data", after.DataFolder, "--all"),
             StringComparison.Ordinal);
         await LosePeersAsync(after);
         string plan = await RunAsync(ExitCode.Stopped, "recover", "plan", "--all", "--data", after.DataFolder);
-        Assert.Equal(2, plan.Split("1 of 3 voters are left").Length - 1);
+        Assert.Equal(2, plan.Split("1 of 3 voters remain").Length - 1);
         await RunAsync(ExitCode.Stopped, "recover", "rebuild", rebuilt, "--data", after.DataFolder, "--all", "--yes", plan.Split(' ', ',')[1]);
         string shown = await RunAsync(ExitCode.Stopped, "snapshot", "show", rebuilt);
         Assert.Equal(2, shown.Split(", 1 keys,").Length - 1);
@@ -100,7 +100,7 @@ public sealed class BackupTests
         using SiloHome home = new();
         string file = Path.Combine(home.Folder, "group.snapshot");
         await File.WriteAllTextAsync(file, new string('x', 500));
-        Assert.Contains("no snapshot", await RunAsync(ExitCode.BadSnapshot, "snapshot", "show", file), StringComparison.Ordinal);
+        Assert.Contains("signature of a snapshot file", await RunAsync(ExitCode.BadSnapshot, "snapshot", "show", file), StringComparison.Ordinal);
         await using SiloProcess silo = SiloProcess.Start(home, "--restore", file);
         Assert.Equal((int)ExitCode.BadSnapshot, await silo.ExitAsync());
         await using SiloProcess missing = SiloProcess.Start(home, "--restore", file + "t");
@@ -122,12 +122,12 @@ public sealed class BackupTests
         }
         string file = Path.Combine(home.Folder, "rebuilt.snapshot");
         string whole = await RunAsync(ExitCode.Failed, "recover", "rebuild", file, "--data", home.DataFolder);
-        Assert.Contains("A quorum is left", whole, StringComparison.Ordinal);
+        Assert.Contains("A quorum remains", whole, StringComparison.Ordinal);
 
         await LosePeersAsync(home);
         string plan = await RunAsync(ExitCode.Stopped, "recover", "plan", "--data", home.DataFolder);
-        Assert.Contains("1 of 3 voters are left", plan, StringComparison.Ordinal);
-        Assert.Contains("cannot be known: what peers", plan, StringComparison.Ordinal);
+        Assert.Contains("1 of 3 voters remain", plan, StringComparison.Ordinal);
+        Assert.Contains("unknown: any later entries on peers", plan, StringComparison.Ordinal);
         string cluster = plan.Split(' ', ',')[1];
         ControlResult told = await new ControlProgram("").RunAsync("recover", "plan", "--data", home.DataFolder, "--json");
         JsonElement json = JsonDocument.Parse(told.Output).RootElement;

@@ -117,13 +117,13 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         await UntilAsync(async () => await client.Configuration.GetAsync("still") is not null);
         int[] backends = await BackendsAsync(home);
         Assert.NotEmpty(backends);
-        int before = running.Process.LinesWith("activates again");
+        int before = running.Process.LinesWith("Reactivating the peer");
         foreach (int backend in backends)
             UnixSignals.Send(backend, UnixSignal.Stop);
         try
         {
             // The watchdog closes the sockets. A backend that was paused during a write may still hold its row lock.
-            await running.Process.WroteAsync("activates again", before + 1);
+            await running.Process.WroteAsync("Reactivating the peer", before + 1);
         }
         finally
         {

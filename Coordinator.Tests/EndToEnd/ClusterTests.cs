@@ -84,7 +84,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
         using SiloHome home = new();
         await using SiloProcess second = await cluster.StartAsAsync(1, home, "a secret that only this test knows");
         Assert.Equal(7, await second.ExitAsync());
-        Assert.Contains("Another process is silo b", second.Output, StringComparison.Ordinal);
+        Assert.Contains("process is already running as server b", second.Output, StringComparison.Ordinal);
         await cluster.AwaitAllAsync();
     }
 
@@ -95,7 +95,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
         using SiloHome home = new();
         await using SiloProcess stranger = await cluster.StartAsAsync(0, home, "a secret that is not the cluster's");
         await stranger.WroteAsync("WrongSecret");
-        await stranger.WroteAsync("missing: b, c");
+        await stranger.WroteAsync("Waiting for: b, c");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, await stranger.GetStatusAsync("/health/ready"));
         await stranger.StopAsync();
     }

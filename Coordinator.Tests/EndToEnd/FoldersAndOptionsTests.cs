@@ -45,7 +45,7 @@ public sealed class FoldersAndOptionsTests
         await second.ReadyAsync();
         using Postmaster adopted = home.FindPostmaster()!;
         Assert.Equal(left.Pid, adopted.Pid);
-        Assert.Contains("adopted", second.Output, StringComparison.Ordinal);
+        Assert.Contains("Adopted the private PostgreSQL", second.Output, StringComparison.Ordinal);
         await second.StopAsync();
         Assert.False(left.IsAlive);
 
@@ -81,7 +81,7 @@ public sealed class FoldersAndOptionsTests
             running.Kill();
             while (!log.Lines.Any(line => line.Id == 1024))
                 await Task.Delay(20);
-            Assert.Contains("is gone", log.Lines.First(line => line.Id == 1024).Text, StringComparison.Ordinal);
+            Assert.Contains("is missing", log.Lines.First(line => line.Id == 1024).Text, StringComparison.Ordinal);
             // Earlier releases left this folder behind.
             Directory.CreateDirectory(Path.Combine(folder, "log"));
             await first.StopAsync();

@@ -88,7 +88,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         SiloProcess alone = Start(home, new SiloStart());
         await alone.ReadyAsync();
         // Without this detection, Orleans would probe the dead silos for a minute.
-        Assert.Equal(3, alone.Output.Split("has ended: it is dead").Length - 1);
+        Assert.Equal(3, alone.Output.Split("has exited. It is now marked as dead").Length - 1);
         await alone.StopAsync();
     });
 

@@ -94,7 +94,7 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
                 return lost.GetProperty("state").GetString() == "lost";
             },
             "another server reports the peer as lost");
-        Assert.Contains("replace it", lost.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains("Replace the peer", lost.GetProperty("detail").GetString(), StringComparison.Ordinal);
 
         await using CoordinatorClient through = cluster.Client(silo);
         await through.Configuration.PutAsync("through", $"silo {silo}");
@@ -103,6 +103,6 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
         Assert.True(group is { Revision: > 0, FeatureLevel: > 0 }, $"The server has no information about the group: {group}.");
         using HttpResponseMessage unsaved = await Http.GetAsync(cluster.Urls[silo] + "/v1/groups/0/snapshot");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, unsaved.StatusCode);
-        Assert.Contains("no peer of group 0", await unsaved.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("group 0 because it has no peer of that group", await unsaved.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 }

@@ -99,7 +99,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
         foreach ((string secret, string accepted, int taken) in ((string, string, int)[])[(NextSecret, FormerSecret, 3), (NextSecret, NextSecret, 4)])
         {
             Mount(second, secret, accepted, NextOperator);
-            await cluster.WroteAsync("counts from now on", taken);
+            await cluster.WroteAsync("is now in effect", taken);
             await load.ProgressAsync();
             output.WriteLine($"renewed: a round of the secret, {load.Failed} requests failed");
         }

@@ -34,8 +34,8 @@ public sealed class RestoredClusterTests : IDisposable
             // The last server has different files, so no server bootstraps the cluster.
             foreach (int silo in RunningCluster.All)
                 cluster.Start(silo);
-            await cluster.Silo(0).WroteAsync("Silo c is to restore group 0 of the file");
-            await cluster.Silo(2).WroteAsync("Silo a is to restore group 0 of the file");
+            await cluster.Silo(0).WroteAsync("Server c is set to restore group 0 from the file");
+            await cluster.Silo(2).WroteAsync("Server a is set to restore group 0 from the file");
             await cluster.Silo(2).StopAsync();
 
             // Kill the second server while it stores its peers. The other servers have stored theirs by then.
@@ -75,7 +75,7 @@ public sealed class RestoredClusterTests : IDisposable
         await cluster.Silo(silo).StopAsync();
         SiloProcess again = cluster.Start(silo);
         Assert.Equal((int)ExitCode.GroupNotStarted, await again.ExitAsync());
-        Assert.Contains("start without --restore", again.Output, StringComparison.Ordinal);
+        Assert.Contains("Start without --restore", again.Output, StringComparison.Ordinal);
         cluster.Args = _ => [$"--Coordinator:Groups={Groups}"];
         await cluster.Start(silo).ReadyAsync();
     }

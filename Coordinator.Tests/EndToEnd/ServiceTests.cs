@@ -30,7 +30,7 @@ public sealed class ServiceTests
         do
             written.Add(await service.ReadAsync());
         while (written[^1] != "ended");
-        Assert.Contains(written, line => line.Contains("Stopping: the service is stopped", StringComparison.Ordinal));
+        Assert.Contains(written, line => line.Contains("Stopping: service stop requested", StringComparison.Ordinal));
         using Postmaster? left = home.FindPostmaster();
         Assert.Null(left);
     }
@@ -86,7 +86,7 @@ public sealed class ServiceTests
         await using (SiloProcess silo = SiloProcess.Start(home, options))
         {
             await silo.ReadyAsync();
-            await silo.WroteAsync("is made and verified");
+            await silo.WroteAsync("Created and verified backup");
             using HttpClient http = new() { BaseAddress = home.Address };
             string metrics = await http.GetStringAsync("/metrics");
             Assert.Contains("coordinator_backup_interval_seconds 604800", metrics, StringComparison.Ordinal);
@@ -103,7 +103,7 @@ public sealed class ServiceTests
         await using (SiloProcess silo = SiloProcess.Start(home, unmanaged, options))
         {
             await silo.ReadyAsync();
-            await silo.WroteAsync("cannot be told how it is");
+            await silo.WroteAsync("Cannot notify the service manager");
             await silo.StopAsync();
         }
         string backup = Assert.Single(Directory.GetFileSystemEntries(folder));

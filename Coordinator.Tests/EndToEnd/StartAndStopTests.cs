@@ -71,7 +71,7 @@ public sealed class StartAndStopTests
 
         await using SiloProcess second = SiloProcess.Start(home);
         await second.ReadyAsync();
-        Assert.Contains("has ended: it is dead", second.Output, StringComparison.Ordinal);
+        Assert.Contains("has exited. It is now marked as dead", second.Output, StringComparison.Ordinal);
         string pidFile = Path.Combine(home.ClusterFolder, PostmasterFile.Name);
         string[] lines = await File.ReadAllLinesAsync(pidFile);
         await second.KillAsync();
@@ -81,7 +81,7 @@ public sealed class StartAndStopTests
 
         await using SiloProcess third = SiloProcess.Start(home);
         await third.ReadyAsync();
-        Assert.Contains($"names process {Environment.ProcessId}", third.Output, StringComparison.Ordinal);
+        Assert.Contains($"pid file, because process {Environment.ProcessId} does not belong", third.Output, StringComparison.Ordinal);
         await third.KillAsync();
         home.FindPostmaster()!.Kill();
 
@@ -89,12 +89,12 @@ public sealed class StartAndStopTests
         await File.WriteAllTextAsync(pidFile, "");
         await using SiloProcess fourth = SiloProcess.Start(home);
         await fourth.ReadyAsync();
-        Assert.Contains("without a word in it", fourth.Output, StringComparison.Ordinal);
+        Assert.Contains("Deleting the empty file", fourth.Output, StringComparison.Ordinal);
 
         // If only PostgreSQL is killed, the server restarts it.
         using Postmaster killed = home.FindPostmaster()!;
         killed.Kill();
-        await fourth.WroteAsync("is gone; starting it again");
+        await fourth.WroteAsync("has exited or is unreachable. Restarting it");
         await fourth.WroteAsync("started, pid", 2);
         using Postmaster next = home.FindPostmaster()!;
         Assert.NotEqual(killed.Pid, next.Pid);

@@ -70,7 +70,7 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
                 job.Schedule = "1h";
                 job.FenceWrites<Shop>();
             })));
-        Assert.Contains("without UseFences", fault.Message, StringComparison.Ordinal);
+        Assert.Contains("Call UseFences on its options", fault.Message, StringComparison.Ordinal);
     }
 
     private sealed class SavingJob(

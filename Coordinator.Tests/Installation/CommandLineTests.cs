@@ -32,7 +32,7 @@ public sealed class CommandLineTests
                 await OperatorCommands.RunAsync(args, CancellationToken.None);
             CommandLine.Check(args);
         });
-        Assert.Contains("not understood", refusal.Message, StringComparison.Ordinal);
+        Assert.Matches("is not a valid (command|argument)|is not recognized|Unknown argument", refusal.Message);
         Assert.DoesNotContain("SECRET", refusal.Message, StringComparison.Ordinal);
     }
 

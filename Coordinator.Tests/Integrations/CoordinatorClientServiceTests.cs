@@ -84,11 +84,11 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Theory]
-    [InlineData("SesionTtl", "30s", "Service:Coordinator:SesionTtl is not an option")]
-    [InlineData("SessionTtl", "30", "Service:Coordinator:SessionTtl is \"30\": allowed is a time")]
-    [InlineData("SessionTtl", "100ms", "Service:Coordinator: SessionTtl has to be from")]
-    [InlineData("OpenRequestsMax", "0", "Service:Coordinator: OpenRequestsMax has to be from 1 to 1024. It is 0.")]
-    [InlineData("Endpoints", "db:7400", "Service:Coordinator: Endpoints: \"db:7400\" is not an http or https address")]
+    [InlineData("SesionTtl", "30s", "Service:Coordinator:SesionTtl is not a known option")]
+    [InlineData("SessionTtl", "30", "Service:Coordinator:SessionTtl is \"30\", which is not valid. Expected a duration")]
+    [InlineData("SessionTtl", "100ms", "Service:Coordinator: SessionTtl must be from")]
+    [InlineData("OpenRequestsMax", "0", "Service:Coordinator: OpenRequestsMax must be from 1 to 1024. The actual value is 0.")]
+    [InlineData("Endpoints", "db:7400", "Service:Coordinator: Endpoints: \"db:7400\" is not a valid http or https address")]
     [InlineData("CertificateAuthority", "/none/ca.pem", "Service:Coordinator: CertificateAuthority: ")]
     public async Task An_invalid_option_fails_host_startup_and_is_named_in_the_error(string name, string value, string message)
     {

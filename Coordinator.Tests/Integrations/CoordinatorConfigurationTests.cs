@@ -287,8 +287,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         using Built configuration = Build(prefix);
 
         (int Id, LogLevel Level, string Text) warning = Assert.Single(_log.Lines, line => line.Id == 4306);
-        Assert.Contains($"below \"{(prefix.EndsWith(':') ? prefix : $"{prefix}/")}\"", warning.Text, StringComparison.Ordinal);
-        Assert.Contains($"There are keys below {nearby}", warning.Text, StringComparison.Ordinal);
+        Assert.Contains($"under \"{(prefix.EndsWith(':') ? prefix : $"{prefix}/")}\"", warning.Text, StringComparison.Ordinal);
+        Assert.Contains($"Keys exist under {nearby}", warning.Text, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -604,10 +604,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Theory]
-    [InlineData("\"Key\":\"mine/a\"", "\"Key\":\"mine/b\"", "is damaged")]
-    [InlineData("mine/", "theirs/", "is a copy of the settings below \"theirs/\"")]
-    [InlineData("}]}", "", "is damaged, or no copy of settings")]
-    [InlineData("coordinator-settings-1", "coordinator-settings-9", "is no copy of settings that this version has written")]
+    [InlineData("\"Key\":\"mine/a\"", "\"Key\":\"mine/b\"", "is corrupt")]
+    [InlineData("mine/", "theirs/", "is a copy of the settings under \"theirs/\"")]
+    [InlineData("}]}", "", "is corrupt or is not a settings copy")]
+    [InlineData("coordinator-settings-1", "coordinator-settings-9", "is not a settings copy in a format that this version supports")]
     public async Task A_modified_copy_file_is_rejected_with_its_path(string written, string found, string message)
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
@@ -646,7 +646,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Equal("StartTimeout", Assert.Throws<ArgumentOutOfRangeException>(
             () => builder.AddCoordinator("a", options => options.StartTimeout = TimeSpan.Zero)).ParamName);
         builder.AddInMemoryCollection([new("Coordinator:Endpoint", group.Address)]).AddCoordinator("a");
-        Assert.StartsWith("Coordinator:Endpoint is not an option",
+        Assert.StartsWith("Coordinator:Endpoint is not a known option",
             Assert.Throws<InvalidOperationException>(builder.Build).Message, StringComparison.Ordinal);
     }
 

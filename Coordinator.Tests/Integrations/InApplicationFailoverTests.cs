@@ -38,7 +38,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
             await RowsPutBack.PutBackAsync(connection, "before");
 
-        Assert.Contains("went back in time", await logs.FirstAsync(Renewed).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("was rolled back", await logs.FirstAsync(Renewed).WaitAsync(Patience), StringComparison.Ordinal);
         await Task.Delay(Patience, held.LostToken).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         Assert.True(held.LostToken.IsCancellationRequested);

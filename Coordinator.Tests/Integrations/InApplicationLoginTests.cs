@@ -85,7 +85,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         using NotedLogs logs = new();
         builder.Logging.AddProvider(logs);
         Task starting = Add(builder).StartAsync();
-        string script = (await logs.FirstAsync(4501).WaitAsync(Patience)).Split("who may: ")[1];
+        string script = (await logs.FirstAsync(4501).WaitAsync(Patience)).Split("administrator to run: ")[1];
         await ExecuteAsync(script);
         await logs.FirstAsync(4500).WaitAsync(Patience);
         await starting;

@@ -157,7 +157,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         builder.Logging.AddProvider(logs);
         IHost here = Add(builder);
         Task starting = here.StartAsync();
-        Assert.Contains("was there before", await logs.FirstAsync(4501).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("previously contained cluster", await logs.FirstAsync(4501).WaitAsync(Patience), StringComparison.Ordinal);
         await starting;
     }
 

@@ -69,15 +69,15 @@ public sealed class OrleansProviderOptionsTests
 
         Exception e = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
 
-        Assert.Contains("sets Endpoints of the client", e.Message, StringComparison.Ordinal);
+        Assert.Contains("sets Endpoints on the client", e.Message, StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("Endpoints", Elsewhere, "sets Endpoints of the client that Coordinator's providers share")]
-    [InlineData("Endpoint", Nowhere, "Orleans:Reminders:Endpoint is not an option")]
-    [InlineData("SessionTtl", "30", "Orleans:Reminders:SessionTtl is \"30\": allowed is a time")]
-    [InlineData("SessionTtl", "1ms", "SessionTtl has to be from")]
-    [InlineData("KeyPrefix", "a//b", "Coordinator's reminder service: KeyPrefix is \"a//b\". A segment of the name is empty")]
+    [InlineData("Endpoints", Elsewhere, "sets Endpoints on the client that the Coordinator providers share")]
+    [InlineData("Endpoint", Nowhere, "Orleans:Reminders:Endpoint is not a known option")]
+    [InlineData("SessionTtl", "30", "Orleans:Reminders:SessionTtl is \"30\", which is not valid. Expected a duration")]
+    [InlineData("SessionTtl", "1ms", "SessionTtl must be from")]
+    [InlineData("KeyPrefix", "a//b", "Coordinator's reminder service: KeyPrefix \"a//b\" is invalid. The name has an empty segment")]
     public async Task An_invalid_option_fails_silo_startup_and_is_named_in_the_error(string name, string value, string message)
     {
         await using OrleansHost host = Build(
@@ -106,8 +106,8 @@ public sealed class OrleansProviderOptionsTests
 
         OrleansConfigurationException e = await Assert.ThrowsAsync<OrleansConfigurationException>(() => host.StartAsync());
 
-        Assert.Contains("UseCoordinator hosts the peers", e.Message, StringComparison.Ordinal);
-        Assert.Contains("neither could start before the other", e.Message, StringComparison.Ordinal);
+        Assert.Contains("UseCoordinator hosts that cluster's peers", e.Message, StringComparison.Ordinal);
+        Assert.Contains("neither can start first", e.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -215,7 +215,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         SettingsRelease fatal = await Stored.ReleaseAsync("start/", [new("Shop:Items", "21")], first: "canary");
         await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("start", "canary", fatal: 21));
         why = await Assert.ThrowsAsync<CoordinatorException>(() => fatal.WaitUntilAdoptedAsync().WaitAsync(Patience));
-        Assert.Contains("did not start", why.Message, StringComparison.Ordinal);
+        Assert.Contains("failed to start", why.Message, StringComparison.Ordinal);
         Assert.Equal(5, other.Shop.Items);
     }
 
@@ -342,7 +342,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
         Assert.Contains("swordfish", (await client.Configuration.GetAsync("~releases/vault/~release"))!.GetString(), StringComparison.Ordinal);
         // Read through a server without the key, which sees the value as it is stored.
-        Assert.Contains("can't be decrypted", (await Assert.ThrowsAsync<CoordinatorException>(() => Stored.GetAsync("~releases/vault/~release"))).Message, StringComparison.Ordinal);
+        Assert.Contains("cannot be decrypted", (await Assert.ThrowsAsync<CoordinatorException>(() => Stored.GetAsync("~releases/vault/~release"))).Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -166,15 +166,15 @@ public sealed class LinearizabilityCheckerTests
         Assert.Equal(
             """
             NotLinearizable: key "register", 5 operations, 5 steps
-            The longest prefix that was explained, 2 operations in a legal order, with the state after each:
+            The longest linearizable prefix, with 2 operations in a legal order and the state after each:
                   1 [         0         10] client 0   write 1: ok               | 1
                   2 [        10         20] client 0   write 2: ok               | 2
-            Running at its end, and without a place; the first had to return next:
+            Operations that are running at the end of the prefix and cannot be placed (the first had to return next):
                   ✗ [        20         30] client 0   read: 1
                   ✗ [        20         30] client 3   write 3: ok
             """,
             failing.Report(10));
-        Assert.Contains("… 1 earlier ones …", failing.Report(1), StringComparison.Ordinal);
+        Assert.Contains("… 1 earlier operations …", failing.Report(1), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -98,17 +98,17 @@ public sealed class EnvelopeCodecTests
         AssertRefused(Changed(wire => wire.Message.Type = 256 + (int)MessageType.App), "message type");
         AssertRefused(Changed(wire => wire.Message.Type = -1), "message type -1");
         AssertRefused(Changed(wire => wire.Message.Entries[0].Type = 3), "entry type 3");
-        AssertRefused(Changed(wire => wire.Message.Entries[0].Index++), "stands at place");
+        AssertRefused(Changed(wire => wire.Message.Entries[0].Index++), "is at position");
         AssertRefused(Changed(wire => wire.Message.Entries[0].Term = -1), "negative");
         AssertRefused(Changed(wire => wire.Message.Term = -1), "negative");
         AssertRefused(Changed(wire => wire.Epoch = -1), "negative");
-        AssertRefused(Changed(wire => wire.To = 0), "from a peer to a peer");
-        AssertRefused(Changed(wire => wire.From = PeerId.LocalAppendThread.Value), "from a peer to a peer");
-        AssertRefused(Changed(wire => wire.Message.From = PeerId.LocalApplyThread.Value), "no peer");
+        AssertRefused(Changed(wire => wire.To = 0), "is not a valid peer ID");
+        AssertRefused(Changed(wire => wire.From = PeerId.LocalAppendThread.Value), "is not a valid peer ID");
+        AssertRefused(Changed(wire => wire.Message.From = PeerId.LocalApplyThread.Value), "contains an invalid peer ID");
         AssertRefused(Changed(wire => wire.StorageId = ByteString.CopyFrom(1, 2)), "16 bytes");
         AssertRefused(Changed(wire => wire.Message = null), "no message");
-        AssertRefused(Changed(wire => wire.Message.Snapshot = new PeerSnapshot()), "in no other");
-        AssertRefused(Changed(wire => wire.Message.Type = (int)MessageType.Snap), "in no other");
+        AssertRefused(Changed(wire => wire.Message.Snapshot = new PeerSnapshot()), "not allowed in any other message");
+        AssertRefused(Changed(wire => wire.Message.Type = (int)MessageType.Snap), "not allowed in any other message");
     }
 
     private static PeerEnvelope Wire() => PeerEnvelope.Parser.ParseFrom(EnvelopeCodec.Encode(EnvelopeSource.Append(1, 5, 10)));

@@ -32,7 +32,7 @@ public sealed class LinkFuzzTests
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 5));
         await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 1);
         Assert.Equal(["up a"], silos[1].Events);
-        Assert.DoesNotContain(silos[1].Log, line => line.Contains("failed in this silo", StringComparison.Ordinal));
+        Assert.DoesNotContain(silos[1].Log, line => line.Contains("failed with an internal error", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class LinkFuzzTests
         Assert.All(silos[1].Received, item => Assert.Equal(
             EnvelopeSource.Describe(EnvelopeSource.Append(1, item.Envelope.Message.Index, 500)),
             EnvelopeSource.Describe(item.Envelope)));
-        await silos[1].LoggedAsync("seal does not fit");
+        await silos[1].LoggedAsync("failed HMAC verification");
     }
 
     private static byte[] Garbage(Random random, byte[] hello)

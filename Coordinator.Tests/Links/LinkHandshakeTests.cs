@@ -19,12 +19,12 @@ public sealed class LinkHandshakeTests
         LinkedSilo a = await cluster.StartAsync("a"), c = await cluster.StartAsync("c");
         LinkedSilo b = await cluster.StartAsync("b", options => options with { Secret = Encoding.UTF8.GetBytes("another secret, as long") });
         await LinkedCluster.UntilLinkedAsync(a, c);
-        await LinkedCluster.UntilAsync(() => a.Logged("names itself silo b, for WrongSecret")
-            && b.Logged("names itself silo a, for WrongSecret") && b.Logged("Silo c refused this one for WrongSecret"));
+        await LinkedCluster.UntilAsync(() => a.Logged("claims to be server b (WrongSecret)")
+            && b.Logged("claims to be server a (WrongSecret)") && b.Logged("Server c rejected this server (WrongSecret)"));
         Assert.False(b.IsUp("a") || b.IsUp("c"));
         // The rejection cannot be authenticated, so it must not make any process stop.
         Assert.Empty(b.Refused);
-        Assert.Single(a.Log, line => line.Contains("names itself silo b", StringComparison.Ordinal));
+        Assert.Single(a.Log, line => line.Contains("claims to be server b", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class LinkHandshakeTests
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo a = await cluster.StartAsync("a"), b = await cluster.StartAsync("b", options => options with { ClusterName = "other" });
-        await LinkedCluster.UntilAsync(() => b.Logged("for WrongCluster") && a.Logged("for WrongCluster"));
+        await LinkedCluster.UntilAsync(() => b.Logged("(WrongCluster)") && a.Logged("(WrongCluster)"));
         Assert.False(a.IsUp("b"));
 
         a.Links.ClusterId = Guid.NewGuid();
@@ -40,7 +40,7 @@ public sealed class LinkHandshakeTests
         await LinkedCluster.UntilLinkedAsync(a, c);
         c.Links.ClusterId = Guid.NewGuid();
         cluster.Relay("a", "c").Cut();
-        await LinkedCluster.UntilAsync(() => c.Logged("yet they are two") && a.Events.Contains("lost c"));
+        await LinkedCluster.UntilAsync(() => c.Logged("Two different clusters are named") && a.Events.Contains("lost c"));
         Assert.False(a.IsUp("c"));
         c.Links.ClusterId = a.Links.ClusterId;
         await LinkedCluster.UntilLinkedAsync(a, c);
@@ -89,9 +89,9 @@ public sealed class LinkHandshakeTests
     }
 
     [Theory]
-    [InlineData(Secret, Secret + "\r", "a has the secret of silo b with a carriage return after it", "b has it with nothing around it")]
-    [InlineData(Secret + "\n", "\"" + Secret + "\"", "with double quotes around it", "b has it with a line end after it")]
-    [InlineData("two\r\nlines of a secret", "two\nlines of a secret", "with other line ends within it", "nothing around it")]
+    [InlineData(Secret, Secret + "\r", "server a has the secret with a trailing carriage return", "b has it with nothing around it")]
+    [InlineData(Secret + "\n", "\"" + Secret + "\"", "with double quotes around it", "b has it with a trailing line break")]
+    [InlineData("two\r\nlines of a secret", "two\nlines of a secret", "with different line breaks inside it", "nothing around it")]
     public async Task Secrets_that_differ_only_in_quotes_or_line_endings_are_rejected_with_an_explanation(string own, string callers, params string[] told)
     {
         await using LinkedCluster cluster = new("a", "b");
@@ -121,7 +121,7 @@ public sealed class LinkHandshakeTests
         LinkedSilo same = await StartAsync("c", secrets[0]), earlier = await StartAsync("0", secrets[0] with { Exact = default });
         await LinkedCluster.UntilLinkedAsync(b, same);
         await LinkedCluster.UntilLinkedAsync(b, earlier);
-        await LinkedCluster.UntilAsync(() => b.Logged("The secrets of silo a and silo b are no text"));
+        await LinkedCluster.UntilAsync(() => b.Logged("The secrets of server a and server b differ in bytes that are not valid UTF-8"));
         Assert.False(other.IsUp("b"));
 
         Task<LinkedSilo> StartAsync(string id, ClusterSecret secret) =>
@@ -182,7 +182,7 @@ public sealed class LinkHandshakeTests
         using TcpClient replay = new();
         await replay.ConnectAsync(silos[1].Links.Address);
         await replay.GetStream().WriteAsync(said);
-        await LinkedCluster.UntilAsync(() => silos[1].Logged("names itself silo a, for WrongSecret"));
+        await LinkedCluster.UntilAsync(() => silos[1].Logged("claims to be server a (WrongSecret)"));
 
         Assert.Equal(["up a"], silos[1].Events);
         Assert.True(said.AsSpan().IndexOf(Encoding.UTF8.GetBytes(Secret)) < 0);
@@ -214,7 +214,7 @@ public sealed class LinkHandshakeTests
         cluster.Relay("a", "b").Target = mirror.Address;
         LinkedSilo a = await cluster.StartAsync("a");
         await LinkedCluster.UntilAsync(() => Volatile.Read(ref reflected) > 2);
-        await LinkedCluster.UntilAsync(() => a.Logged("does not know the cluster's secret"));
+        await LinkedCluster.UntilAsync(() => a.Logged("does not know the cluster secret"));
         Assert.Empty(a.Events);
     }
 

@@ -120,22 +120,22 @@ public sealed class LinkLanesTests
         PeerEnvelope header = EnvelopeCodec.ToWire(EnvelopeSource.Snapshot(1, [1]), withSnapshotData: false);
         AssertRefused(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");
         AssertRefused(new SnapshotBegin { Id = 1, Bytes = -1, Envelope = header }, "limit");
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = 10 }, "without an envelope");
+        AssertRefused(new SnapshotBegin { Id = 1, Bytes = 10 }, "without a valid envelope");
         AssertRefused(new SnapshotBegin
         {
             Id = 1,
             Bytes = 10,
             Envelope = EnvelopeCodec.ToWire(EnvelopeSource.Small(1, 1)),
-        }, "data of its own");
+        }, "a snapshot without data");
 
         Assert.Null(_assembler.Begin(new SnapshotBegin { Id = 2, Bytes = 4, Envelope = header }, out string? problem));
         Assert.Null(problem);
         _assembler.Add(new SnapshotChunk { Id = 1, Data = Google.Protobuf.ByteString.CopyFrom(1) }, out problem);
-        Assert.Contains("not under way", problem, StringComparison.Ordinal);
+        Assert.Contains("not in progress", problem, StringComparison.Ordinal);
         _assembler.Add(new SnapshotChunk { Id = 2, Data = Google.Protobuf.ByteString.CopyFrom(new byte[5]) }, out problem);
-        Assert.Contains("does not fit", problem, StringComparison.Ordinal);
+        Assert.Contains("invalid snapshot chunk", problem, StringComparison.Ordinal);
         _assembler.Add(new SnapshotChunk { Id = 2 }, out problem);
-        Assert.Contains("does not fit", problem, StringComparison.Ordinal);
+        Assert.Contains("invalid snapshot chunk", problem, StringComparison.Ordinal);
     }
 
     private void AssertRefused(SnapshotBegin begin, string because)

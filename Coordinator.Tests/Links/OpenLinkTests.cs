@@ -18,12 +18,12 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     public static TheoryData<string, LinkFrame[]> Nonsense => new()
     {
-        { "A frame Hello does not belong", [new LinkFrame { Hello = RawLink.Hello() }] },
-        { "A frame None does not belong", [new LinkFrame { CorrelationId = 1 }] },
-        { "not under way", [new LinkFrame { SnapshotChunk = new SnapshotChunk { Id = 1, Data = ByteString.CopyFrom(1) } }] },
+        { "Unexpected Hello frame", [new LinkFrame { Hello = RawLink.Hello() }] },
+        { "Unexpected None frame", [new LinkFrame { CorrelationId = 1 }] },
+        { "not in progress", [new LinkFrame { SnapshotChunk = new SnapshotChunk { Id = 1, Data = ByteString.CopyFrom(1) } }] },
         { "the limit is", [new LinkFrame { SnapshotBegin = new SnapshotBegin { Id = 1, Bytes = long.MaxValue } }] },
-        { "without an envelope", [new LinkFrame { SnapshotBegin = new SnapshotBegin { Id = 1, Bytes = 5 } }] },
-        { "carries no data", [new LinkFrame { Fragment = new Fragment { Id = 1 } }] },
+        { "without a valid envelope", [new LinkFrame { SnapshotBegin = new SnapshotBegin { Id = 1, Bytes = 5 } }] },
+        { "contains no data", [new LinkFrame { Fragment = new Fragment { Id = 1 } }] },
     };
 
     [Theory]
@@ -52,7 +52,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
         await LinkedCluster.UntilAsync(() => _b.Received.Count == 1);
         await a.SendBytesAsync(message);
         await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
-        await _b.LoggedAsync("seal does not fit");
+        await _b.LoggedAsync("failed HMAC verification");
         Assert.Single(_b.Received);
     }
 
@@ -65,7 +65,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
         Assert.NotEmpty(said);
         await a.SendBytesAsync(said);
         await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
-        await _b.LoggedAsync("seal does not fit");
+        await _b.LoggedAsync("failed HMAC verification");
     }
 
     private static async Task<(LinkedCluster Cluster, LinkedSilo B, LinkedSilo C)> StartAsync()

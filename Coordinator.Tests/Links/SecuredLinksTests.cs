@@ -57,7 +57,7 @@ public sealed class SecuredLinksTests : IDisposable
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a", options => Secured(options, certificate, calls: true, acceptsPlaintext: false));
         LinkedSilo b = await cluster.StartAsync("b", options => Secured(options, certificate, calls: true, acceptsPlaintext: false));
-        await b.LoggedAsync("not reached");
+        await b.LoggedAsync("Cannot reach server");
         Assert.False(a.IsUp("b"));
         File.WriteAllText(Authority, authority);
         await LinkedCluster.UntilLinkedAsync(a, b);

@@ -18,7 +18,7 @@ public sealed class SiloLifeTests
         LinkedSilo second = await cluster.StartAsideAsync(id, Direct(witness));
         await LinkedCluster.UntilAsync(() => second.Refused.Count > 2);
         Assert.All(second.Refused, refused => Assert.Equal((other, LinkRefusal.SiloIdTaken), refused));
-        await second.LoggedAsync("Another process is silo");
+        await second.LoggedAsync("Another process is already running as server");
         Assert.False(second.IsUp(other));
         Assert.Equal([$"up {other}"], holder.Events);
         Assert.Equal([$"up {id}"], witness.Events);
@@ -71,7 +71,7 @@ public sealed class SiloLifeTests
         await using LinkedCluster cluster = new("a", "b");
         TimeSpan never = TimeSpan.FromHours(1);
         LinkedSilo a = await cluster.StartAsync("a", options => options with { BackoffMin = never, BackoffMax = never });
-        await LinkedCluster.UntilAsync(() => a.Logged("not reached"));
+        await LinkedCluster.UntilAsync(() => a.Logged("Cannot reach server"));
         LinkedSilo b = await cluster.StartAsync("b");
         await LinkedCluster.UntilLinkedAsync(a, b);
     }

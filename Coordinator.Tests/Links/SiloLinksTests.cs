@@ -151,7 +151,7 @@ public sealed class SiloLinksTests
         a.Links.Send("b", EnvelopeSource.Snapshot(1, new byte[1001]));
 
         await LinkedCluster.UntilAsync(() => a.SnapshotsFailed.Count == 1);
-        await a.LoggedAsync("over the limit of 1000");
+        await a.LoggedAsync("exceeds the limit of 1000");
     }
 
     [Theory]
@@ -195,7 +195,7 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
         cluster.Relay("a", "b").GoSilent();
         await LinkedCluster.UntilAsync(() => silos[0].Events.Contains("lost b") && silos[1].Events.Contains("lost a"));
-        await Task.WhenAll(silos[..2].Select(silo => silo.LoggedAsync("Nothing was heard")));
+        await Task.WhenAll(silos[..2].Select(silo => silo.LoggedAsync("No data was received")));
         await LinkedCluster.UntilAsync(() =>
         {
             // Send repeatedly, because on a busy machine the links of silo c may also have timed out.

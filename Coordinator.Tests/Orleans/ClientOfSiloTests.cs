@@ -42,7 +42,7 @@ public sealed class ClientOfSiloTests
         UseSilo(builder);
         using IHost host = builder.Build();
         InvalidOperationException fault = await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync());
-        Assert.Contains("call AddStartupTask after UseOrleans", fault.Message, StringComparison.Ordinal);
+        Assert.Contains("Call AddStartupTask after UseOrleans", fault.Message, StringComparison.Ordinal);
     }
 
     private static void UseSilo(HostApplicationBuilder builder) => builder.UseOrleans(silo => silo

@@ -32,7 +32,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
         TestSilo beside = await StartAsync(wrong, clustering: Options().ConnectionString);
         GroupStartException refusal = await Assert.ThrowsAsync<GroupStartException>(() => beside.Groups.Founded.WaitAsync(Patience));
         Assert.Contains($"runs cluster {running}", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(holdsOne ? "holds cluster" : "is empty", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(holdsOne ? "contains cluster" : "is empty", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
         OneCluster one = NewStart();
         _others = [Other with { IsBefore = true }];
         Assert.False(await one.MayFoundAsync(CancellationToken.None));
-        Assert.Contains("Silo S1 founds the cluster", _notice, StringComparison.Ordinal);
+        Assert.Contains("Waiting for silo S1 to bootstrap the cluster", _notice, StringComparison.Ordinal);
         _time.Advance(TimeSpan.FromMinutes(1));
         Assert.True(await one.MayFoundAsync(CancellationToken.None));
         Assert.Null(_notice);
@@ -57,7 +57,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
         Assert.False(await one.MayFoundAsync(CancellationToken.None));
         _time.Advance(TimeSpan.FromMinutes(1));
         Assert.False(await one.MayFoundAsync(CancellationToken.None));
-        Assert.Contains("silo S1, which may run the cluster, does not answer", _notice, StringComparison.Ordinal);
+        Assert.Contains("silo S1, which may already run the cluster, is not responding", _notice, StringComparison.Ordinal);
         _others = [];
         Assert.True(await one.MayFoundAsync(CancellationToken.None));
     }

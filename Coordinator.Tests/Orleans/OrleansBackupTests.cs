@@ -48,7 +48,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
             await silo.StopAsync();
         }
         string planned = await OperatorProgram.RunAsync(ExitCode.Stopped, plan);
-        Assert.Equal(Groups, planned.Split("3 of 3 voters are left").Length - 1);
+        Assert.Equal(Groups, planned.Split("3 of 3 voters remain").Length - 1);
 
         await using (SiloProcess fewer = Start(after, "--Coordinator:Groups=1", "--restore", folder))
             Assert.Equal((int)ExitCode.BadSnapshot, await fewer.ExitAsync());
@@ -56,7 +56,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
         await using (SiloProcess twice = Start(after, "--restore", folder, "--hold-back", "1s"))
         {
             Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
-            Assert.Contains("start without --restore", twice.Output, StringComparison.Ordinal);
+            Assert.Contains("Start without --restore", twice.Output, StringComparison.Ordinal);
         }
         await CheckAsync(after);
     }
@@ -74,7 +74,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
             }
             """);
         Assert.Contains(
-            "name each that is left, with --database", await OperatorProgram.RunAsync(ExitCode.Failed, "recover", "plan", "--config", file),
+            "Specify each remaining database with --database", await OperatorProgram.RunAsync(ExitCode.Failed, "recover", "plan", "--config", file),
             StringComparison.Ordinal);
     }
 

@@ -109,8 +109,8 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await First.Founded.WaitAsync(Patience);
         TestSilo other = await StartAsync(Options() with { Groups = 4 });
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => other.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains($"founded with {Count} groups, and Coordinator:Groups is 4", refused.Message, StringComparison.Ordinal);
-        Assert.Contains($"founded with {Count} groups", other.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
+        Assert.Contains($"created with {Count} groups, but Coordinator:Groups is 4", refused.Message, StringComparison.Ordinal);
+        Assert.Contains($"created with {Count} groups", other.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
     }
 
     [Fact]

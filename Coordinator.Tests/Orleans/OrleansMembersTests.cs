@@ -127,7 +127,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         {
             await UntilAsync(
                 () => Task.FromResult(silo.Groups.Gateways[0].GetStatus().Durability is { } durability
-                    && durability.Because.StartsWith("all three voters store in one PostgreSQL server", StringComparison.Ordinal)),
+                    && durability.Because.StartsWith("all three voters are stored on one PostgreSQL server", StringComparison.Ordinal)),
                 () => $"the server is known: {silo.Groups.Gateways[0].GetStatus().Durability}");
             GroupStatus status = silo.Groups.Gateways[0].GetStatus();
             Assert.Equal(0, status.Durability!.FaultsTolerated);

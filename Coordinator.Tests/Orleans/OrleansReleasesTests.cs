@@ -109,7 +109,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
                 await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
                 return;
             }
-            catch (CoordinatorException e) when (tries < TriesMax && e.Message.Contains("not been heard of", StringComparison.Ordinal))
+            catch (CoordinatorException e) when (tries < TriesMax && e.Message.Contains("has not reported since", StringComparison.Ordinal))
             {
                 continue;
             }

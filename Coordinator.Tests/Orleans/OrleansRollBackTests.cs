@@ -28,7 +28,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     protected override int Silos => 0;
 
     [Theory]
-    [InlineData(true, "the witness that is kept apart from it has seen")]
+    [InlineData(true, "the durability marker records")]
     [InlineData(false, "has seen write")]
     public async Task A_rolled_back_peer_is_detected_by_its_durability_marker_or_other_peers_and_stays_quarantined(bool hasRow, string saying)
     {
@@ -47,7 +47,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
             _events.Clear();
             silo = await StartAsync(options);
             await AreAsync(silo, ServiceState.Quarantined, 2);
-            Assert.Contains("went back in time", DetailOf(silo, 2), StringComparison.Ordinal);
+            Assert.Contains("was rolled back", DetailOf(silo, 2), StringComparison.Ordinal);
             Assert.Contains(saying, DetailOf(silo, 2), StringComparison.Ordinal);
             await UntilAsync(() => Task.FromResult(_events.ContainsKey(3040)), "the alarm is raised");
             await AreAsync(silo, ServiceState.Running, 1, 3);
@@ -104,7 +104,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         silo = await StartAsync(options);
         await AreAsync(silo, ServiceState.Comparing, 2, 3);
         await UntilAsync(
-            () => Task.FromResult(((long[])[2, 3]).All(peer => DetailOf(silo, peer).EndsWith("have seen of its storage: peer 1.", StringComparison.Ordinal))),
+            () => Task.FromResult(((long[])[2, 3]).All(peer => DetailOf(silo, peer).EndsWith("to verify its storage: peer 1.", StringComparison.Ordinal))),
             "only peer 1 is missing");
         await StopAsync(silo);
         silo = await StartAsync(options with { TrustStorage = true });

@@ -50,8 +50,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Assert.All(await PutAsync(silo, "after"), put => Assert.True(put.Revision > before));
         await StopAsync(silo);
 
-        await RefusedAsync(options with { Restore = saved }, $"cluster {made} already, which an earlier start has made");
-        await RefusedAsync(options with { Restore = Files }, "has restored group 0 of the file");
+        await RefusedAsync(options with { Restore = saved }, $"An earlier start already restored cluster {made}");
+        await RefusedAsync(options with { Restore = Files }, "and restored group 0 from the file");
         TestSilo again = await StartAsync(options);
         Assert.Equal(made, await again.Groups.Founded.WaitAsync(Patience));
         await CheckAsync(again, "after");
@@ -73,8 +73,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         TestSilo without = await StartAsync(options);
         Assert.Equal(made[0], await late.Groups.Founded.WaitAsync(Patience));
         Assert.Equal(made[0], await without.Groups.Founded.WaitAsync(Patience));
-        await RefusedAsync(options with { Restore = Others }, "has restored group 0 of the file");
-        await RefusedAsync(options with { Restore = Files with { Floor = 5 } }, "has restored with --floor 0");
+        await RefusedAsync(options with { Restore = Others }, "and restored group 0 from the file");
+        await RefusedAsync(options with { Restore = Files with { Floor = 5 } }, "and restored with --floor 0");
         await CheckAsync(without, "blue");
     }
 
@@ -86,7 +86,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansGroupOptions options = await OptionsAsync(isApart);
         TestSilo empty = await StartAsync(options);
         await empty.Groups.Founded.WaitAsync(Patience);
-        await RefusedAsync(options with { Restore = Files }, "has restored nothing");
+        await RefusedAsync(options with { Restore = Files }, "and restored nothing");
         await PutAsync(empty, "kept");
         await CheckAsync(empty, "kept");
     }
@@ -98,9 +98,9 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Guid begun = await BeginAsync(options);
         TestSilo without = await StartAsync(options);
         await UntilAsync(
-            () => Task.FromResult(NoticeOf(without)?.Contains("has no peers yet in north, west: this silo waits", StringComparison.Ordinal) == true),
+            () => Task.FromResult(NoticeOf(without)?.Contains("has no peers yet in north, west. Waiting for a server", StringComparison.Ordinal) == true),
             "it says what it waits for");
-        await RefusedAsync(options with { Restore = Others }, "has restored group 0 of the file");
+        await RefusedAsync(options with { Restore = Others }, "and restored group 0 from the file");
         Assert.False(without.Groups.Founded.IsCompleted);
 
         TestSilo with = await StartAsync(options with { Restore = Files });
@@ -144,7 +144,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansRestore start = NewStart();
         Assert.False(await AgreesAsync(start));
         Assert.False(await AgreesAsync(start));
-        Assert.Contains("silo 2, which may run it, does not answer", Assert.Single(told), StringComparison.Ordinal);
+        Assert.Contains("silo 2, which may be running it, is not responding", Assert.Single(told), StringComparison.Ordinal);
         others = [others[0] with { Answers = true, ClusterId = clusterId }];
         Assert.True(await AgreesAsync(start));
         Assert.Null(told[^1]);

@@ -29,8 +29,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     public async Task Bootstrap_waits_for_all_silos_and_then_creates_one_cluster()
     {
         await _silos.StartAsync("b", "c");
-        await NoticeAsync("b", "missing: a");
-        await NoticeAsync("c", "missing: a");
+        await NoticeAsync("b", "Waiting for: a");
+        await NoticeAsync("c", "Waiting for: a");
         await _silos.StartAsync("a");
         await OneClusterAsync();
         await PutAsync("b", "founded");
@@ -61,10 +61,10 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     public async Task The_bootstrapping_silo_creates_no_cluster_while_the_last_silo_is_missing()
     {
         await _silos.StartAsync("a", "b");
-        await NoticeAsync("a", "missing: c");
+        await NoticeAsync("a", "Waiting for: c");
         await _silos.StopAsync("a", "b");
         await _silos.StartAsync("c", "b");
-        await NoticeAsync("b", "missing: a");
+        await NoticeAsync("b", "Waiting for: a");
         Assert.False(_silos.Joined("b").IsCompleted);
         Assert.False(_silos.Joined("c").IsCompleted);
     }
@@ -81,7 +81,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         _silos.Interfere = (_, _, _) => null;
 
         await _silos.StartAsync("b", "c");
-        await NoticeAsync("b", "missing: a");
+        await NoticeAsync("b", "Waiting for: a");
         await _silos.StopAsync("c");
         await _silos.StartAsync("a");
         Assert.Equal(founded, await _silos.Joined("b").WaitAsync(Patience));
@@ -120,8 +120,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     {
         _silos.Configured = silo => silo == "c" ? ["a", "b", "c", "d", "e"] : SilosInMemory.Ids;
         await _silos.StartAsync(SilosInMemory.Ids);
-        await NoticeAsync("a", "Silo c is configured with the silos a, b, c, d, e");
-        await NoticeAsync("c", "missing: d, e");
+        await NoticeAsync("a", "Server c is configured with the servers a, b, c, d, e");
+        await NoticeAsync("c", "Waiting for: d, e");
         foreach (string silo in SilosInMemory.Ids)
         {
             Assert.False(_silos.Joined(silo).IsCompleted);
@@ -155,7 +155,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         };
         refused = await Assert.ThrowsAsync<GroupStartException>(() => SiloGroups.StartAsync(
             embedded, TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None));
-        Assert.Contains("silo b", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("server b", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -142,7 +142,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     {
         _silos.Groups = silo => silo == "c" ? 4 : Groups;
         await _silos.StartAsync(SilosInMemory.Ids);
-        await UntilAsync(() => _silos["a"].Gateway.GetStatus().Notice?.Contains("Silo c is configured with Coordinator:Groups = 4", StringComparison.Ordinal) == true);
+        await UntilAsync(() => _silos["a"].Gateway.GetStatus().Notice?.Contains("Server c is configured with Coordinator:Groups = 4", StringComparison.Ordinal) == true);
         Assert.All(SilosInMemory.Ids, silo => Assert.False(_silos.Joined(silo).IsCompleted));
     }
 
@@ -154,13 +154,13 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await _silos.StopAsync("c");
         _silos.Groups = silo => silo == "c" ? 4 : Groups;
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
-        Assert.Contains("founded with 3 groups", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("created with 3 groups", refused.Message, StringComparison.Ordinal);
 
         // With an empty database, the silo also fails as soon as it learns of the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
         await _silos.StartAsync("c");
         refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.Joined("c").WaitAsync(Patience));
-        Assert.Contains("founded with 3 groups", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("created with 3 groups", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

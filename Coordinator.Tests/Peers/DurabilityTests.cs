@@ -11,18 +11,18 @@ public sealed class DurabilityTests
     /// unknown.
     /// </param>
     [Theory]
-    [InlineData("A", 0, "the only voter stores in one PostgreSQL server")]
-    [InlineData("A A A", 0, "all three voters store in one PostgreSQL server; if it goes back in time, only the file")]
-    [InlineData("A B C", 1, "each voter stores in a PostgreSQL server of its own")]
-    [InlineData("A A B", 0, "peers 1, 2 store in one PostgreSQL server")]
-    [InlineData("A B -", 0, "2 of 3 voters run; each voter stores in a PostgreSQL server of its own")]
-    [InlineData("A A -", 0, "2 of 3 voters run; all of these store in one PostgreSQL server")]
-    [InlineData("A - -", 0, "1 of 3 voters run with a database that is known: that is no majority")]
+    [InlineData("A", 0, "the only voter is stored on one PostgreSQL server")]
+    [InlineData("A A A", 0, "all three voters are stored on one PostgreSQL server; only the durability marker file and the clients can detect a rollback")]
+    [InlineData("A B C", 1, "each voter is stored on its own PostgreSQL server")]
+    [InlineData("A A B", 0, "peers 1, 2 are stored on one PostgreSQL server")]
+    [InlineData("A B -", 0, "2 of 3 voters are running; each voter is stored on its own PostgreSQL server")]
+    [InlineData("A A -", 0, "2 of 3 voters are running; all of these are stored on one PostgreSQL server")]
+    [InlineData("A - -", 0, "only 1 of 3 voters are running with a known database, which is not a majority")]
     [InlineData("A B C D E", 2, "each voter")]
-    [InlineData("A A B C D", 1, "peers 1, 2 store in one")]
-    [InlineData("A A B B C", 1, "peers 1, 2 store in one PostgreSQL server; peers 3, 4 store in one PostgreSQL server")]
-    [InlineData("A A A B C", 0, "peers 1, 2, 3 store in one")]
-    [InlineData("A B C D -", 1, "4 of 5 voters run; each voter")]
+    [InlineData("A A B C D", 1, "peers 1, 2 are stored on one")]
+    [InlineData("A A B B C", 1, "peers 1, 2 are stored on one PostgreSQL server; peers 3, 4 are stored on one PostgreSQL server")]
+    [InlineData("A A A B C", 0, "peers 1, 2, 3 are stored on one")]
+    [InlineData("A B C D -", 1, "4 of 5 voters are running; each voter")]
     public void Fault_tolerance_counts_database_servers_rather_than_voters(string servers, int tolerated, string because)
     {
         string[] each = servers.Split(' ');
@@ -39,6 +39,6 @@ public sealed class DurabilityTests
         var members = new ConfState { Voters = [new(1), new(2), new(3)], VotersOutgoing = [new(1), new(4), new(5)] };
         Durability durability = Durability.Of(members, peer => peer.Value >= 4 ? "one" : $"{peer}");
         Assert.Equal(0, durability.FaultsTolerated);
-        Assert.StartsWith("peers 4, 5 store in one", durability.Because, StringComparison.Ordinal);
+        Assert.StartsWith("peers 4, 5 are stored on one", durability.Because, StringComparison.Ordinal);
     }
 }

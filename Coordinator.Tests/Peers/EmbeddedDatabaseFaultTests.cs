@@ -29,7 +29,7 @@ public sealed class EmbeddedDatabaseFaultTests(PostgresServer server) : SharedDa
         await StartAsync(trustStorage: true);
         string kept = await PutAsync();
         await StopAsync();
-        await RefusedAsync("knows only peers of another one", otherFolder);
+        await RefusedAsync("belong to a different cluster", otherFolder);
         await StartAsync();
         Assert.Equal(kept, await GetAsync(kept));
     }

@@ -54,7 +54,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
         {
             _groups = wrong;
             GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => StartAsync());
-            Assert.Contains("founded with 4 groups", refused.Message, StringComparison.Ordinal);
+            Assert.Contains("created with 4 groups", refused.Message, StringComparison.Ordinal);
             Assert.Contains($"Coordinator:Groups is {wrong}", refused.Message, StringComparison.Ordinal);
         }
         _groups = 4;

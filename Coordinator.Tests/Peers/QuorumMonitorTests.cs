@@ -30,7 +30,7 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
         _log.Lines.Clear();
         await Task.WhenAll(Silos.StopAsync("b"), Silos.StopAsync("c"));
         await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "the quorum loss is logged");
-        Assert.EndsWith("Missing: b (not heard), c (not heard)", Told(3047)[0], StringComparison.Ordinal);
+        Assert.EndsWith("Missing peers: b (unreachable), c (unreachable)", Told(3047)[0], StringComparison.Ordinal);
 
         // // Each silo logs independently, and the restarted silo may wait a long time for a leader. Exclude its log.
         Silos.Logs = NullLoggerFactory.Instance;

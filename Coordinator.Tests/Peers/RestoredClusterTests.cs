@@ -56,17 +56,17 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await _silos.StartAsync("a", "b");
         foreach ((ClusterRestore? other, string told) in ((ClusterRestore?, string)[])
         [
-            (null, "Silo c is to restore nothing, this one group 0"),
-            (Others, "Silo c is to restore group 0 of the file"),
-            (Files with { Floor = 5 }, "with --floor 5, this one with --floor 0"),
-            (Files with { HoldBack = null }, "with --hold-back 1.00:01:00, this one with --hold-back 00:05:00"),
+            (null, "Server c is set to restore nothing, but this server is set to restore group 0"),
+            (Others, "Server c is set to restore group 0 from the file"),
+            (Files with { Floor = 5 }, "with --floor 5, but this server is set to restore with --floor 0"),
+            (Files with { HoldBack = null }, "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:05:00"),
         ])
         {
             _silos.Restore = _ => other;
             await _silos.StartAsync("c");
             await NoticeAsync("a", told);
             await NoticeAsync("b", told);
-            await NoticeAsync("c", "Silo a is to restore");
+            await NoticeAsync("c", "Server a is set to restore");
             Assert.All(SilosInMemory.Ids, silo => Assert.False(_silos.Joined(silo).IsCompleted));
             await _silos.StopAsync("c");
         }
@@ -90,9 +90,9 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         // // The cluster has not had a leader yet, so the bootstrapping silo resumes when it is started with the same
         // options.
         await _silos.StartAsync("a");
-        Assert.Contains("--restore and them", await RefusedAsync("b", null), StringComparison.Ordinal);
-        Assert.Contains("has restored group 0 of the file", await RefusedAsync("b", Others), StringComparison.Ordinal);
-        Assert.Contains("has restored with --floor 0", await RefusedAsync("b", Files with { Floor = 5 }), StringComparison.Ordinal);
+        Assert.Contains("--restore and the same files", await RefusedAsync("b", null), StringComparison.Ordinal);
+        Assert.Contains("and restored group 0 from the file", await RefusedAsync("b", Others), StringComparison.Ordinal);
+        Assert.Contains("and restored with --floor 0", await RefusedAsync("b", Files with { Floor = 5 }), StringComparison.Ordinal);
         await _silos.StartAsync("b", "c");
         Assert.Equal(founded, await OneClusterAsync());
         await ReadAsync(1);
@@ -122,12 +122,12 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             }
         }
         Assert.True(refused.Count >= 2);
-        Assert.All(refused, message => Assert.Contains($"{made} already", message, StringComparison.Ordinal));
+        Assert.All(refused, message => Assert.Contains($"already contains cluster {made}", message, StringComparison.Ordinal));
         _silos.Restore = _ => Others;
         foreach (string silo in SilosInMemory.Ids)
         {
             GroupStartException other = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync(silo));
-            Assert.Contains("has restored group 0 of the file", other.Message, StringComparison.Ordinal);
+            Assert.Contains("and restored group 0 from the file", other.Message, StringComparison.Ordinal);
         }
         _silos.Restore = _ => null;
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -170,11 +170,11 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await _silos.StopAsync("c");
         _silos.Restore = _ => Files;
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
-        Assert.Contains("has restored nothing", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("and restored nothing", refused.Message, StringComparison.Ordinal);
 
         // // The silo is also rejected with an empty database, once it learns about the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
-        Assert.Contains("has restored nothing", await RefusedAsync("c", Files), StringComparison.Ordinal);
+        Assert.Contains("and restored nothing", await RefusedAsync("c", Files), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -207,7 +207,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     private async Task FoundAsync(string silo)
     {
         await RunsAsync(silo, ServiceState.Quarantined);
-        Assert.Contains("went back in time", _silos[silo].Peers.Single().Status.Detail, StringComparison.Ordinal);
+        Assert.Contains("was rolled back", _silos[silo].Peers.Single().Status.Detail, StringComparison.Ordinal);
     }
 
     private Task RunsAsync(string silo, ServiceState state) =>

@@ -99,7 +99,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
             await RowsPutBack.PutBackAsync(connection, "before", peer: 2);
         await StartAsync();
         await UntilVotersAreAsync(1, 3, 4);
-        Assert.Contains(Log.Alarms, alarm => alarm.StartsWith("The database of peer 0/2 went back in time", StringComparison.Ordinal));
+        Assert.Contains(Log.Alarms, alarm => alarm.StartsWith("The database of peer 0/2 was rolled back", StringComparison.Ordinal));
         Assert.Equal(kept, await GetAsync(kept));
     }
 

@@ -25,7 +25,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     public async Task A_watch_continues_while_the_peer_on_its_silo_is_added_and_removed()
     {
         await ExtendAsync("d");
-        await NoticeAsync("d", "One can be added");
+        await NoticeAsync("d", "You can add a peer");
         using var leaving = new CancellationTokenSource(Patience);
         var watch = new Watch { Config = new WatchConfig { Key = "key", FromRevision = Silos["a"].Gateway.GetStatus().Revision + 1 } };
         await using IAsyncEnumerator<WatchPage> pages =
@@ -34,7 +34,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
 
         await AddAsync("d", "d", replaces: 3);
         await UntilVotersAreAsync(("a", 1), ("b", 2), ("d", 4));
-        await NoticeAsync("c", "One can be added");
+        await NoticeAsync("c", "You can add a peer");
         await ToldAsync("by its own peer");
 
         await AddAsync("a", "c", replaces: 4);
@@ -103,7 +103,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         // The silo starts without a peer and can be given a new one. The old peer ID is never reused.
         await Silos.StopAsync("a");
         await Silos.StartAsync("a");
-        await NoticeAsync("a", "One can be added");
+        await NoticeAsync("a", "You can add a peer");
         Assert.Equal(6, await AddAsync("c", "a"));
         await UntilVotersAreAsync(("a", 6), ("c", 3), ("d", 4), ("e", 5));
     }
@@ -153,19 +153,19 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         string[] followers = [.. SilosInMemory.Ids.Where(silo => silo != leader)];
         foreach (string asked in Five.Where(Silos.IsUp))
         {
-            await RefusedAsync(asked, Add("x", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "no silo x");
+            await RefusedAsync(asked, Add("x", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "Server x is not listed");
             await RefusedAsync(asked, Add("", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "\"silo\"");
-            await RefusedAsync(asked, Add("e", 0, Guid.NewGuid()), ErrorCode.SiloUnreachable, "Silo e");
+            await RefusedAsync(asked, Add("e", 0, Guid.NewGuid()), ErrorCode.SiloUnreachable, "Server e");
             await RefusedAsync(asked, Add("b", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 2");
-            await RefusedAsync(asked, Add("d", 99, Guid.NewGuid()), ErrorCode.PeerNotFound, "no voter");
+            await RefusedAsync(asked, Add("d", 99, Guid.NewGuid()), ErrorCode.PeerNotFound, "not a voter");
             await RefusedAsync(asked, Remove(99), ErrorCode.PeerNotFound, "");
         }
         var nonce = Guid.NewGuid();
         Assert.Equal(4, await AddAsync(leader, "d", nonce: nonce, learner: true));
         await RefusedAsync(leader, Add("d", 0, nonce), ErrorCode.RequestMismatch, "learner");
-        await RefusedAsync(leader, Add("b", 0, nonce, learner: true), ErrorCode.RequestMismatch, "for d.");
+        await RefusedAsync(leader, Add("b", 0, nonce, learner: true), ErrorCode.RequestMismatch, "at d.");
         await RefusedAsync(leader, Add("d", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 4");
-        await RefusedAsync(leader, Add("d", 4, Guid.NewGuid()), ErrorCode.PeerNotFound, "no voter");
+        await RefusedAsync(leader, Add("d", 4, Guid.NewGuid()), ErrorCode.PeerNotFound, "not a voter");
 
         // With one of three voters offline, the quorum needs both of the others.
         await Silos.StopAsync(followers[0]);

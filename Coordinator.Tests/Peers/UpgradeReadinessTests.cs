@@ -17,8 +17,8 @@ public sealed class UpgradeReadinessTests
     private static readonly SiloLevel[] Upgraded = [new("b", Next), new("c", Next)];
 
     [Theory]
-    [InlineData(10, "Silo c supports feature level 10, not 100: upgrade it first.")]
-    [InlineData(0, "Silo c runs an earlier program: upgrade it first.")]
+    [InlineData(10, "Server c supports feature level 10, but 100 is required. Upgrade it first.")]
+    [InlineData(0, "Server c runs an older version. Upgrade it first.")]
     public void A_silo_without_a_peer_is_also_checked(int level, string why)
     {
         SiloLevel[] silos = [new("b", Next), new("c", level)];
@@ -32,13 +32,13 @@ public sealed class UpgradeReadinessTests
     {
         Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: Next)]));
         Assert.Equal(
-            "Not all members of group 1 support feature level 100, and no group is raised alone.",
+            "Not all members of group 1 support feature level 100, and all groups must be upgraded together.",
             UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: FeatureLevels.Known)]));
         Assert.Equal(
-            "Peer 2 of group 1 (c) does not answer: nobody knows what its program supports.",
+            "Peer 2 of group 1 (c) is not responding, so its supported feature level is unknown.",
             UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next, silent: true)]));
         Assert.Equal(
-            "Group 1 has no leader now, and no group is raised alone.",
+            "Group 1 currently has no leader, and all groups must be upgraded together.",
             UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: 0, state: "follower")]));
     }
 

@@ -59,7 +59,7 @@ public sealed class AuditWatchTests
         WatchPage oldest = _peer.PageOf(_peer.Submit(From(0)));
 
         Assert.Equal(ErrorCode.Compacted, behind.Error);
-        Assert.Contains("2 to 4 are no longer kept: go on after 4", behind.Message, StringComparison.Ordinal);
+        Assert.Contains("2 to 4 are no longer retained. Continue after record 4", behind.Message, StringComparison.Ordinal);
         Assert.Equal([5L, 6L], oldest.Audit.Select(record => record.Number));
         Assert.Equal(7, oldest.NextAuditNumber);
     }

@@ -87,13 +87,13 @@ public sealed class JobClockTests
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: FeatureLevels.Jobs - 1);
         peer.Elect(voter: 0);
         foreach ((Command command, string what) in new[]
-            { (Claim(1, request: 1), "A lock for the run of a job"), (new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.Pause } }, "ChangeJob") })
+            { (Claim(1, request: 1), "A lock for a job run"), (new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.Pause } }, "ChangeJob") })
         {
             CommandTicket ticket = MachineUnderTest.Ticket(command);
             peer.Turn(machine => machine.Submit(ticket));
             CommandAnswer answer = Assert.Single(peer.Completed, done => done.Ticket == ticket).Answer;
             Assert.Equal(ErrorCode.MemberNotUpgraded, answer.Result.Error);
-            Assert.StartsWith($"{what} needs feature level 10", answer.Message, StringComparison.Ordinal);
+            Assert.StartsWith($"{what} requires feature level 10", answer.Message, StringComparison.Ordinal);
         }
     }
 

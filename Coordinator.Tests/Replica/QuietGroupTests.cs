@@ -87,7 +87,7 @@ public sealed class QuietGroupTests
         Pass(peer, Second);
         var acquire = new Command { AcquireLease = new AcquireLease { Name = "l", TtlUs = 60 * Second } };
         Execute(peer, acquire);
-        Assert.Equal("Somebody else has the lease.", Execute(peer, acquire).Message);
+        Assert.Equal("Another owner holds the lease.", Execute(peer, acquire).Message);
     }
 
     [Fact]
@@ -98,15 +98,14 @@ public sealed class QuietGroupTests
         CommandAnswer refused = Execute(peer, new Command { SetSemaphoreLimit = new SetSemaphoreLimit { Name = "s", Limit = 2 } });
         Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
         Assert.Equal(
-            "SetSemaphoreLimit needs feature level 4, and the group is at 3: upgrade all silos, then confirm the upgrade "
-            + "(POST /v1/confirm-upgrade with level 4).", refused.Message);
+            "SetSemaphoreLimit requires feature level 4, but the group is at level 3. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level 4).", refused.Message);
         refused = Execute(peer, new Command
         {
             SessionId = 1,
             AcquireLock = new AcquireLock { Name = "x", Shared = true, Upgrade = true, Upgradeable = true },
         });
         Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
-        Assert.StartsWith("An upgradeable lock needs feature level 6, and the group is at 3:", refused.Message, StringComparison.Ordinal);
+        Assert.StartsWith("An upgradeable lock requires feature level 6, but the group is at level 3.", refused.Message, StringComparison.Ordinal);
     }
 
     private static CommandAnswer Execute(MachineUnderTest peer, Command command)

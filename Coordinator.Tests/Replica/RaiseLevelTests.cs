@@ -25,7 +25,7 @@ public sealed class RaiseLevelTests
         Hear(peer, Old);
         CommandAnswer early = Confirm(peer);
         Assert.Equal(ErrorCode.MemberNotUpgraded, early.Result.Error);
-        Assert.Equal($"Peer 2 (silo) supports feature level 1, not {FeatureLevels.Known}: upgrade it first.", early.Message);
+        Assert.Equal($"Peer 2 (silo) supports feature level 1, but level {FeatureLevels.Known} is required. Upgrade it first.", early.Message);
         Assert.Equal(FeatureLevels.First, peer.Machine.GetStatus().PossibleLevel);
 
         Hear(peer, New);
@@ -52,7 +52,7 @@ public sealed class RaiseLevelTests
         peer.Turn(afterUs: patienceUs);
         CommandAnswer refused = Assert.Single(peer.Completed).Answer;
         Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
-        Assert.Contains("Peer 2 (silo) does not answer", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("Peer 2 (silo) is not responding", refused.Message, StringComparison.Ordinal);
         Assert.Equal(0, RaisesIn(peer));
     }
 
@@ -203,6 +203,6 @@ public sealed class RaiseLevelTests
     {
         Assert.Equal(ServiceState.Stopped, machine.Service);
         Assert.Equal(
-            $"The group is at feature level {FeatureLevels.Known}, this program supports 1: upgrade this silo.", machine.Detail);
+            $"The group is at feature level {FeatureLevels.Known}, but this version supports only level 1. Upgrade this server.", machine.Detail);
     }
 }

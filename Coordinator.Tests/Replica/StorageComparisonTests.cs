@@ -88,7 +88,7 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File() with { Mark = Mark(epoch, writeSeq) });
         peer.Turn();
-        AssertWentBack(peer, "the witness that is kept apart");
+        AssertWentBack(peer, "the durability marker records");
         Assert.True(Sent(peer).Count == 0, what);
     }
 
@@ -123,7 +123,7 @@ public sealed class StorageComparisonTests
         for (int i = 0; i < 20; i++)
             peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Null(peer.Effects.RecordWitness);
-        Assert.Equal("It waits for what others have seen of its storage: peer 2.", peer.Machine.Detail);
+        Assert.Equal("The peer is waiting for other peers to verify its storage: peer 2.", peer.Machine.Detail);
         Answer(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
@@ -137,7 +137,7 @@ public sealed class StorageComparisonTests
         Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((4L, MessageType.StorageQuestion), Sent(peer));
-        Assert.Equal("It waits for what others have seen of its storage: peer 4.", peer.Machine.Detail);
+        Assert.Equal("The peer is waiting for other peers to verify its storage: peer 4.", peer.Machine.Detail);
     }
 
     [Theory]

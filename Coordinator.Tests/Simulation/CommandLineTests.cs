@@ -27,12 +27,12 @@ public sealed class CommandLineTests
     {
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--seeds", "2", "--from", "5"], output, TextWriter.Null));
-        Assert.Contains("2 seeds well", output.ToString(), StringComparison.Ordinal);
+        Assert.Contains("2 seeds passed", output.ToString(), StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData(4, 0, "Linearizable: 1 keys")]
-    [InlineData(3, 1, "Running at its end, and without a place")]
+    [InlineData(3, 1, "running at the end of the prefix and cannot be placed")]
     public void A_history_file_is_checked(long secondToken, int exitCode, string said)
     {
         string path = Path.GetTempFileName();
@@ -52,7 +52,7 @@ public sealed class CommandLineTests
             Assert.Equal(exitCode, CommandLine.Run(["--check", path, "--model", "lock"], output, errors));
             Assert.Contains(said, output.ToString(), StringComparison.Ordinal);
             Assert.Equal(2, CommandLine.Run(["--check", path, "--model", "config"], output, errors));
-            Assert.Contains("not of \"config\"", errors.ToString(), StringComparison.Ordinal);
+            Assert.Contains("not \"config\"", errors.ToString(), StringComparison.Ordinal);
         }
         finally
         {

@@ -119,7 +119,7 @@ public sealed class LockTests
 
         Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(0, again.Result.Token);
-        Assert.Contains("waits", again.Message, StringComparison.Ordinal);
+        Assert.Contains("already waiting", again.Message, StringComparison.Ordinal);
         Assert.Single(_group.Lock("x")!.Waiters);
     }
 

@@ -45,7 +45,7 @@ public sealed class QuotaTests
         ApplyResult repeated = _group.Apply(Shop, Put(1));
 
         Assert.Equal((ErrorCode.QuotaExceeded, new ExceededQuota { Kind = QuotaKind.Keys, Limit = 1, Prefix = "shop/" }), (refused.Result.Error, refused.Result.Quota));
-        Assert.Contains("The quota of keys for names that begin with \"shop/\" is 1,", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("the quota of 1 keys for names that start with \"shop/\".", refused.Message, StringComparison.Ordinal);
         Assert.Equal(refused, repeated);
         Assert.Equal(ErrorCode.Ok, _group.Apply(Shop, Put(2)).Result.Error);
     }

@@ -137,7 +137,7 @@ public sealed class RestoredStateTests
         Group group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
         var refused = Assert.Throws<InvalidDataException>(() => group.Copy());
-        Assert.Contains("granted while grants are held back", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("granted during the grace period", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -167,7 +167,7 @@ public sealed class SnapshotTests
     }
 
     [Theory]
-    [InlineData(0, "no snapshot")]
+    [InlineData(0, "not a group snapshot")]
     [InlineData(4, "format version")]
     [InlineData(8, "feature level")]
     [InlineData(12, "WaitersPerResource")]

@@ -9,15 +9,15 @@ namespace Coordinator.Tests.Storage;
 public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
 {
     [Theory]
-    [InlineData("UPDATE coordinator.peer SET storage_id = gen_random_uuid()", "table peer, peer 1/1: checksum of storage_id")]
-    [InlineData("UPDATE coordinator.peer SET write_seq = write_seq + 1", "table peer, peer 1/1: checksum of write_seq")]
-    [InlineData("UPDATE coordinator.peer SET term = term + 1", "table peer, peer 1/1: checksum of write_seq, term")]
-    [InlineData("UPDATE coordinator.peer SET vote = 2", "table peer, peer 1/1: checksum of write_seq, term, vote")]
-    [InlineData("UPDATE coordinator.peer SET commit_index = commit_index - 1", "table peer, peer 1/1: checksum of write_seq")]
-    [InlineData("UPDATE coordinator.peer SET checksum = checksum # 1", "table peer, peer 1/1: checksum of write_seq")]
-    [InlineData("UPDATE coordinator.peer SET last_index = last_index - 1", "table peer, peer 1/1: checksum of last_index")]
-    [InlineData("UPDATE coordinator.peer SET snapshot_index = 9", "table peer, peer 1/1: checksum of the snapshot's")]
-    [InlineData("UPDATE coordinator.peer SET snapshot_chunks = 0", "table peer, peer 1/1: checksum of the snapshot's")]
+    [InlineData("UPDATE coordinator.peer SET storage_id = gen_random_uuid()", "table peer, peer 1/1: checksum mismatch in storage_id")]
+    [InlineData("UPDATE coordinator.peer SET write_seq = write_seq + 1", "table peer, peer 1/1: checksum mismatch in write_seq")]
+    [InlineData("UPDATE coordinator.peer SET term = term + 1", "table peer, peer 1/1: checksum mismatch in write_seq, term")]
+    [InlineData("UPDATE coordinator.peer SET vote = 2", "table peer, peer 1/1: checksum mismatch in write_seq, term, vote")]
+    [InlineData("UPDATE coordinator.peer SET commit_index = commit_index - 1", "table peer, peer 1/1: checksum mismatch in write_seq")]
+    [InlineData("UPDATE coordinator.peer SET checksum = checksum # 1", "table peer, peer 1/1: checksum mismatch in write_seq")]
+    [InlineData("UPDATE coordinator.peer SET last_index = last_index - 1", "table peer, peer 1/1: checksum mismatch in last_index")]
+    [InlineData("UPDATE coordinator.peer SET snapshot_index = 9", "table peer, peer 1/1: checksum mismatch in the snapshot")]
+    [InlineData("UPDATE coordinator.peer SET snapshot_chunks = 0", "table peer, peer 1/1: checksum mismatch in the snapshot")]
     [InlineData("UPDATE coordinator.log SET data = set_byte(data, 0, get_byte(data, 0) # 1) WHERE index = 12", "table log, peer 1/1, index 12: checksum")]
     [InlineData("UPDATE coordinator.log SET term = 0 WHERE index = 12", "table log, peer 1/1, index 12: checksum")]
     [InlineData("UPDATE coordinator.log SET type = 1 WHERE index = 13", "table log, peer 1/1, index 13: checksum")]
@@ -29,7 +29,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     [InlineData("DELETE FROM coordinator.log", "table log, peer 1/1, index 11: missing")]
     [InlineData("UPDATE coordinator.snapshot_chunk SET data = set_byte(data, 3, 0)", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: checksum")]
     [InlineData("UPDATE coordinator.snapshot_chunk SET chunk = 1", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: missing")]
-    [InlineData("DELETE FROM coordinator.snapshot_chunk", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: 0 chunks, 0 bytes; due: 1, 18")]
+    [InlineData("DELETE FROM coordinator.snapshot_chunk", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: found 0 chunks with 0 bytes, expected 1 chunks with 18 bytes")]
     public async Task Corruption_is_reported_with_table_key_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -92,7 +92,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
 
         CorruptRowException e = await Assert.ThrowsAsync<CorruptRowException>(
             () => database.ReadClusterAsync(CancellationToken.None));
-        Assert.Equal("table peer, peer 1/2: checksum of storage_id", e.Row);
+        Assert.Equal("table peer, peer 1/2: checksum mismatch in storage_id", e.Row);
     }
 
     [Fact]

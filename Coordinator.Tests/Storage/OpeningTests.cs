@@ -243,9 +243,9 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
 
     [Theory]
     [InlineData("Host=a,b;Database=x", "several hosts")]
-    [InlineData("Database=x", "no Host")]
-    [InlineData("Host=a;Nonsense=1", "cannot be read")]
-    [InlineData("Host=a;Port=many", "cannot be read")]
+    [InlineData("Database=x", "does not specify a Host")]
+    [InlineData("Host=a;Nonsense=1", "connection string is invalid")]
+    [InlineData("Host=a;Port=many", "connection string is invalid")]
     public async Task An_invalid_connection_string_is_rejected_with_the_reason(string text, string why)
     {
         DatabaseRefusedException e = await Assert.ThrowsAsync<DatabaseRefusedException>(

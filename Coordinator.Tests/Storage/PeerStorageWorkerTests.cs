@@ -47,12 +47,12 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     }
 
     [Theory]
-    [InlineData(7, 8, "The database went back in time: it has activation 7")]
-    [InlineData(7, 7, "The database went back in time: it has activation 7")]
-    [InlineData(7, 6, "The database went back in time: it has activation 7")]
-    [InlineData(8, 9, "The database went back in time: it has activation 8")]
-    [InlineData(8, 8, "Activation 8 of this peer has taken over")]
-    [InlineData(9, 6, "Activation 9 of this peer has taken over")]
+    [InlineData(7, 8, "The database was rolled back: it has activation 7")]
+    [InlineData(7, 7, "The database was rolled back: it has activation 7")]
+    [InlineData(7, 6, "The database was rolled back: it has activation 7")]
+    [InlineData(8, 9, "The database was rolled back: it has activation 8")]
+    [InlineData(8, 8, "Activation 8 has taken over this peer")]
+    [InlineData(9, 6, "Activation 9 has taken over this peer")]
     public async Task A_durability_marker_ahead_of_the_activation_is_reported_before_the_peer_participates(
         long stored, long held, string saying)
     {

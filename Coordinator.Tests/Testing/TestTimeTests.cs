@@ -59,7 +59,7 @@ public sealed class TestTimeTests
         LockHandle held = await client.Locks.AcquireAsync("a");
         cluster.PauseHolder(held);
         TimeoutException hint = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => cluster.CreateClient().Locks.AcquireAsync("a"));
-        Assert.Contains("clock stands still", hint.Message, StringComparison.Ordinal);
+        Assert.Contains("clock is stopped", hint.Message, StringComparison.Ordinal);
         Assert.Contains(nameof(TestCluster.AdvanceAsync), hint.Message, StringComparison.Ordinal);
 
         await cluster.ResumeHolderAsync(held);

@@ -123,8 +123,8 @@ public sealed class JobFaultTests : JobTest
 
         Assert.Equal([1, 2, 3], Work.Runs.Select(run => run.Attempt));
         Assert.Equal([JobRunOutcome.Lost, JobRunOutcome.Lost, JobRunOutcome.Lost], await OutcomesAsync());
-        Assert.Contains(instances.SelectMany(instance => instance.Log.Lines), line => line.Text.Contains("the last of its Restarts", StringComparison.Ordinal));
-        Assert.Contains("is not tried again", await TroubleAsync(instances[0]), StringComparison.Ordinal);
+        Assert.Contains(instances.SelectMany(instance => instance.Log.Lines), line => line.Text.Contains("all Restarts have been used", StringComparison.Ordinal));
+        Assert.Contains("will not be retried", await TroubleAsync(instances[0]), StringComparison.Ordinal);
         await Cluster.SkipAsync(Hour);
         Assert.Equal(Midnight + 2 * Hour, Work.Due[^1]);
 

@@ -72,16 +72,16 @@ public sealed class JobScheduleTests
     }
 
     [Theory]
-    [InlineData("", "UTC", "Schedule is missing")]
+    [InlineData("", "UTC", "Schedule is required")]
     [InlineData("61 2 * * *", "UTC", "Minutes: Value must be a number between 0 and 59")]
     [InlineData("0 2 * *", "UTC", "five fields (minute, hour, day of the month, month, day of the week)")]
-    [InlineData("0 0 2 * * ? 2026", "UTC", "The year that Quartz has as a seventh is none of them")]
-    [InlineData("0 0 31 2 *", "UTC", "which is never")]
-    [InlineData("@fortnightly", "UTC", "\"@fortnightly\", which is no cron expression")]
-    [InlineData("500ms", "UTC", "an interval is 1s at the least")]
-    [InlineData("0", "UTC", "an interval is 1s at the least")]
-    [InlineData("tomorrow", "UTC", "\"tomorrow\". A cron expression has five fields")]
-    [InlineData("0 2 * * *", "Europe/Bärlin", "TimeZone is \"Europe/Bärlin\"")]
+    [InlineData("0 0 2 * * ? 2026", "UTC", "The seventh field of Quartz (the year) is not supported")]
+    [InlineData("0 0 31 2 *", "UTC", "never occurs")]
+    [InlineData("@fortnightly", "UTC", "\"@fortnightly\" is not a valid cron expression")]
+    [InlineData("500ms", "UTC", "The minimum interval is 1s")]
+    [InlineData("0", "UTC", "The minimum interval is 1s")]
+    [InlineData("tomorrow", "UTC", "\"tomorrow\" is invalid. A cron expression has five fields")]
+    [InlineData("0 2 * * *", "Europe/Bärlin", "TimeZone \"Europe/Bärlin\" was not found")]
     public void An_invalid_schedule_is_rejected_with_the_reason(string schedule, string zone, string problem) =>
         Assert.Contains(problem, Assert.Throws<FormatException>(() => JobSchedule.Parse(schedule, zone, "x")).Message, StringComparison.Ordinal);
 

@@ -25,17 +25,17 @@ public sealed class JobSetupTests : JobTest
     }
 
     [Theory]
-    [InlineData("Schedule", "0 25 * * *", "Job \"x\" (Jobs:X): Schedule is \"0 25 * * *\", which is no cron expression. Hours:")]
-    [InlineData("TimeZone", "Mars/Base", "Job \"x\" (Jobs:X): TimeZone is \"Mars/Base\"")]
-    [InlineData("OnOverlap", "Queue", "Jobs:X:OnOverlap is \"Queue\": allowed is Skip, Wait, Stop")]
-    [InlineData("TimeLimit", "90", "Jobs:X:TimeLimit is \"90\": allowed is a time")]
-    [InlineData("TimeLimit", "0s", "TimeLimit is 00:00:00, and has to be over 0")]
-    [InlineData("TimeLimit", "1000h", "TimeLimit is 41.16:00:00, and has to be over 0, and at most 30 days")]
-    [InlineData("SucceedsWithin", "9000h", "SucceedsWithin is 375.00:00:00, and has to be over 0, and at most 366 days")]
-    [InlineData("Restarts", "0", "Restarts is 0, and has to be from 1 to 10")]
-    [InlineData("Retries", "101", "Retries is 101, and has to be from 0 to 100")]
-    [InlineData("RetryDelay", "25h", "RetryDelay is 1.01:00:00, and has to be from 0 to 1 day")]
-    [InlineData("Shedule", "0 2 * * *", "Jobs:X:Shedule is not an option")]
+    [InlineData("Schedule", "0 25 * * *", "Job \"x\" (Jobs:X): Schedule \"0 25 * * *\" is not a valid cron expression. Hours:")]
+    [InlineData("TimeZone", "Mars/Base", "Job \"x\" (Jobs:X): TimeZone \"Mars/Base\" was not found")]
+    [InlineData("OnOverlap", "Queue", "Jobs:X:OnOverlap is \"Queue\", which is not valid. Expected Skip, Wait, Stop")]
+    [InlineData("TimeLimit", "90", "Jobs:X:TimeLimit is \"90\", which is not valid. Expected a duration")]
+    [InlineData("TimeLimit", "0s", "TimeLimit is 00:00:00, but must be greater than 0")]
+    [InlineData("TimeLimit", "1000h", "TimeLimit is 41.16:00:00, but must be greater than 0 and at most 30 days")]
+    [InlineData("SucceedsWithin", "9000h", "SucceedsWithin is 375.00:00:00, but must be greater than 0 and at most 366 days")]
+    [InlineData("Restarts", "0", "Restarts is 0, but must be from 1 to 10")]
+    [InlineData("Retries", "101", "Retries is 101, but must be from 0 to 100")]
+    [InlineData("RetryDelay", "25h", "RetryDelay is 1.01:00:00, but must be from 0 to 1 day")]
+    [InlineData("Shedule", "0 2 * * *", "Jobs:X:Shedule is not a known option")]
     public void An_invalid_option_fails_validation_and_is_named_in_the_error(string option, string value, string problem) =>
         Assert.Contains(problem, Assert.Throws<OptionsValidationException>(() => Read(("Schedule", "1h"), (option, value))).Message, StringComparison.Ordinal);
 
@@ -68,15 +68,15 @@ public sealed class JobSetupTests : JobTest
         Work.Do = (_, _) => throw new InvalidOperationException("no disk");
         await Cluster.SkipAsync(Hour);
         Assert.Equal(
-            "Job \"billing/hourly\": The run for 2026-03-02 02:00:00 +00:00 has failed (InvalidOperationException: no disk), and is not tried again.",
+            "Job \"billing/hourly\": The run for 2026-03-02 02:00:00 +00:00 failed (InvalidOperationException: no disk) and will not be retried.",
             await TroubleAsync(one));
 
         Work.Do = Work.UntilToldAsync;
         await Cluster.SkipAsync(Hour + 19 * Minute);
-        Assert.EndsWith("one was due at 2026-03-02 02:00:00 +00:00.", await TroubleAsync(one), StringComparison.Ordinal);
+        Assert.EndsWith("a run was due at 2026-03-02 02:00:00 +00:00.", await TroubleAsync(one), StringComparison.Ordinal);
         await Cluster.SkipAsync(2 * Minute);
         Assert.Equal(
-            "Job \"billing/hourly\": No run has succeeded since 2026-03-02 01:00:00 +00:00, and one was due at 2026-03-02 03:00:00 +00:00.",
+            "Job \"billing/hourly\": No run has succeeded since 2026-03-02 01:00:00 +00:00, although a run was due at 2026-03-02 03:00:00 +00:00.",
             await TroubleAsync(one));
         // A job that was paused deliberately is not reported as unhealthy.
         await one.Client.Jobs.PauseAsync(Name);

@@ -186,10 +186,10 @@ public sealed class AccessHttpTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("other/a", OperatorToken)).Status);
         string after = Text((await PutAsync("other/a", token)).Json, "detail");
 
-        Assert.Equal("The access policy does not give \"shop-api\" the permission \"write\" for config \"other/a\".", before);
+        Assert.Equal("The access policy does not grant \"shop-api\" the permission \"write\" for config \"other/a\".", before);
         Assert.Equal(before, after);
         Assert.Equal(
-            "The access policy does not give \"shop-api\" the permission \"administer\". While no policy is enabled, only the operator has it.", Text((await SendAsync("GET", "/v1/access", token)).Json, "detail"));
+            "The access policy does not grant \"shop-api\" the permission \"administer\". While no policy is enabled, only the operator has this permission.", Text((await SendAsync("GET", "/v1/access", token)).Json, "detail"));
     }
 
     [Fact]

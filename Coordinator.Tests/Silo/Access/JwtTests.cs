@@ -92,7 +92,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
         DateTime now = DateTime.UtcNow;
 
         await RefusedAsync("another audience", Token(audience: "billing"));
-        await RefusedAsync("another one has issued it", Token(issuer: "https://other.example"));
+        await RefusedAsync("issued by another issuer", Token(issuer: "https://other.example"));
         await RefusedAsync("expired", Token(begins: now.AddHours(-2), ends: now.AddHours(-1)));
         await RefusedAsync("not valid yet", Token(begins: now.AddHours(1), ends: now.AddHours(2)));
         await RefusedAsync("not signed by the issuer", Token(key: other));
@@ -114,7 +114,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
         File.Delete(KeysFile);
         HttpAnswer answer = await PutAsync("shop/a", Token(key: next));
         Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.Status);
-        Assert.Contains("keys can't be read", answer.Text, StringComparison.Ordinal);
+        Assert.Contains("keys cannot be read", answer.Text, StringComparison.Ordinal);
     }
 
     private async Task RefusedAsync(string reason, string token)

@@ -50,7 +50,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
         key.AssertProblem(ErrorCode.QuotaExceeded);
         Assert.Equal("""{"prefix":"shop/","kind":"keys","limit":1}""", key.Json.GetProperty("quota").GetRawText());
         Assert.False(key.Headers.ContainsKey("Retry-After"));
-        Assert.Contains("waiting does not help", key.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains("Waiting does not help", key.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
     }
 
     [Fact]

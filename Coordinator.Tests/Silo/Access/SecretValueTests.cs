@@ -87,7 +87,7 @@ public sealed class SecretValueTests
         (await other.SendAsync("GET", "/v1/config/secrets/password")).AssertProblem(ErrorCode.StorageUnavailable);
         HttpAnswer refused = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
         refused.AssertProblem(ErrorCode.StorageUnavailable);
-        Assert.Contains("silo first", refused.Text, StringComparison.Ordinal);
+        Assert.Contains("server first", refused.Text, StringComparison.Ordinal);
         Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/plain", "visible")).Status);
         Assert.Equal("hunter2", (await first.SendAsync("GET", "/v1/config/secrets/password")).Text);
     }

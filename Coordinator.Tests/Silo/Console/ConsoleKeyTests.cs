@@ -39,7 +39,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await Button(page, "Delete…").ClickAsync();
         await MakeAnewAsync("app/size", "30");
         await Button(page, "Delete it").ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("not at the version or revision");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("does not have the expected version or revision");
         Assert.Equal("30", await GetAsync("app/size"));
     }
 

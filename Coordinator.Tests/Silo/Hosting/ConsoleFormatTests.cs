@@ -19,7 +19,7 @@ public sealed class ConsoleFormatTests
 
     [Fact]
     public void An_unknown_console_format_is_reported() =>
-        Assert.Contains("allowed is simple, json, systemd", Assert.Single(OptionsReader.Read(With("jsn")).Unused), StringComparison.Ordinal);
+        Assert.Contains("expected one of simple, json, systemd", Assert.Single(OptionsReader.Read(With("jsn")).Unused), StringComparison.Ordinal);
 
     private static IConfigurationRoot With(string formatter) =>
         new ConfigurationBuilder().AddInMemoryCollection([new("Logging:Console:FormatterName", formatter)]).Build();

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests that the deployment files set only options that the silo supports.</summary>
 public sealed partial class DeploymentFilesTests
 {
-    private const string Unknown = "is not an option";
+    private const string Unknown = "is not a known option";
 
     public static TheoryData<string, int> Files => new()
     {

@@ -44,9 +44,9 @@ public sealed class ReadyMessageTests
     /// A silo that listens on loopback is unreachable from other machines, so the hint must say to change its address.
     /// </summary>
     [Theory]
-    [InlineData("http://127.0.0.1:7400", null, "start this one again with an address that they reach")]
-    [InlineData("http://127.0.0.1:7400", "10.0.0.1", "an address of its own, --listen")]
-    [InlineData("http://10.0.0.1:7400", null, "an address of its own, --listen")]
+    [InlineData("http://127.0.0.1:7400", null, "restart this server on an address that they can reach")]
+    [InlineData("http://127.0.0.1:7400", "10.0.0.1", "its own --listen address")]
+    [InlineData("http://10.0.0.1:7400", null, "its own --listen address")]
     public void The_hint_for_another_machine_works_as_printed_or_says_what_to_change(string listen, string? endpoint, string hint)
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>

@@ -87,7 +87,7 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
                 method, $"{path}{(query.Length > 0 ? query + "&" : "?")}{string.Join('&', fields.Select(one => $"{one.Key}={one.Value}"))}",
                 method == "PUT" ? "1" : null);
         Assert.Equal(0, _silo.Group.Reached);
-        return !answer.Json.GetProperty("detail").GetString()!.Contains($"There is no field \"{field}\"", StringComparison.Ordinal);
+        return !answer.Json.GetProperty("detail").GetString()!.Contains($"Unknown field \"{field}\"", StringComparison.Ordinal);
     }
 
     private static string[] FieldsIn(string cell) =>

@@ -30,9 +30,9 @@ public sealed class OrleansOptionTests
     [Theory]
     [InlineData("Coordinator:Orleans:Endpoint", "silo1:11111", "Coordinator:Orleans:Endpoint")]
     [InlineData("Coordinator:Orleans:Databases:a", "Hostt=a", "Coordinator:Orleans:Databases:a")]
-    [InlineData("Coordinator:Orleans:ReplaceLostPeersAfter", "1s", "a time from 5s to 24h")]
+    [InlineData("Coordinator:Orleans:ReplaceLostPeersAfter", "1s", "a duration from 5s to 24h")]
     [InlineData("Coordinator:Orleans:GatewayPort", "65536", "Coordinator:Orleans:GatewayPort")]
-    [InlineData("Coordinator:Restore:File", "x", "makes no new cluster")]
+    [InlineData("Coordinator:Restore:File", "x", "does not create a cluster")]
     [InlineData("Coordinator:Cluster:SiloId", "silo1", "Coordinator:Host is Orleans")]
     public void An_invalid_Orleans_host_option_is_rejected_with_a_message_that_identifies_it(string name, string value, string named)
     {

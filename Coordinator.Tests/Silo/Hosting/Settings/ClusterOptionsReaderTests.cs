@@ -79,23 +79,23 @@ public sealed class ClusterOptionsReaderTests
 
     [Theory]
     [InlineData("Host", "clusters", "Orleans, Embedded or Cluster")]
-    [InlineData("Host", "Embedded", "set Coordinator:Host to Cluster")]
-    [InlineData("Cluster:Secret", "short", "has 5 bytes: it needs at least 16")]
-    [InlineData("Cluster:SecretFile", "/nowhere/secret", "both given")]
-    [InlineData("Cluster:AcceptedSecret", "short", "The other secret that is accepted has 5 bytes")]
+    [InlineData("Host", "Embedded", "Set Coordinator:Host to Cluster")]
+    [InlineData("Cluster:Secret", "short", "has 5 bytes, but at least 16 are required")]
+    [InlineData("Cluster:SecretFile", "/nowhere/secret", "both set")]
+    [InlineData("Cluster:AcceptedSecret", "short", "The additional accepted secret has 5 bytes")]
     [InlineData("Cluster:AcceptedSecretFile", "/nowhere/secret", "AcceptedSecretFile /nowhere/secret cannot be read")]
-    [InlineData("Cluster:SiloId", "d", "the Id of one of Coordinator:Cluster:Silos (a, b, c)")]
-    [InlineData("Cluster:Silos:0:Id", "b", "two silos with the same Id")]
+    [InlineData("Cluster:SiloId", "d", "the Id of an entry in Coordinator:Cluster:Silos (a, b, c)")]
+    [InlineData("Cluster:Silos:0:Id", "b", "two servers with the same Id")]
     [InlineData("Cluster:Silos:0:Id", "", "Silos:0:Id is missing")]
     [InlineData("Cluster:Silos:0:Link", "http://127.0.0.1:1", "ws://HOST:PORT")]
     [InlineData("Cluster:Silos:0:Url", "127.0.0.1:1", "http://HOST:PORT")]
     [InlineData("Cluster:Silos:3:Id", "d", "Silos:3:Link is missing")]
-    [InlineData("Cluster:ReplaceLostPeersAfter", "1s", "a time from 5s to 24h")]
-    [InlineData("Cluster:Silos:1:Link", "ws://b.example:7500", "LinkListen is needed")]
-    [InlineData("Cluster:LinkListen", "127.0.0.1:7500", "no address to listen on")]
+    [InlineData("Cluster:ReplaceLostPeersAfter", "1s", "a duration from 5s to 24h")]
+    [InlineData("Cluster:Silos:1:Link", "ws://b.example:7500", "LinkListen is missing or invalid")]
+    [InlineData("Cluster:LinkListen", "127.0.0.1:7500", "cannot listen on")]
     [InlineData("Cluster:LinkListen", "ws://*:7500", "AllowInsecure")]
-    [InlineData("Cluster:Nme", "x", "Coordinator:Cluster:Nme is not an option")]
-    [InlineData("Cluster:Silos:0:Name", "x", "Coordinator:Cluster:Silos:0:Name is not an option")]
+    [InlineData("Cluster:Nme", "x", "Coordinator:Cluster:Nme is not a known option")]
+    [InlineData("Cluster:Silos:0:Name", "x", "Coordinator:Cluster:Silos:0:Name is not a known option")]
     public void An_invalid_cluster_option_is_reported(string name, string value, string expected)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read([.. Good, (name, value)]));
@@ -141,7 +141,7 @@ public sealed class ClusterOptionsReaderTests
             if (isRead)
                 Assert.Equal("/süd", OptionsReader.Read(SiloConfiguration.Load(["--config", file])).DataFolder);
             else
-                Assert.Contains("not in UTF-8", Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file])).Message, StringComparison.Ordinal);
+                Assert.Contains("not encoded in UTF-8", Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file])).Message, StringComparison.Ordinal);
         }
         finally
         {

@@ -46,7 +46,7 @@ public sealed class OptionsReaderTests
 
     [Theory]
     [InlineData("AllowInsecure", "yes", "true or false")]
-    [InlineData("DataFolder", "  ", "a text that is not empty")]
+    [InlineData("DataFolder", "  ", "a non-empty string")]
     [InlineData("Groups", "0", "from 1 to 1024")]
     [InlineData("Groups", "1025", "from 1 to 1024")]
     [InlineData("Peers", "0", "from 1 to 7")]
@@ -76,7 +76,7 @@ public sealed class OptionsReaderTests
     public void An_unknown_key_is_rejected_and_the_known_keys_are_listed(string key)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read((key, "x")));
-        Assert.Contains($"Coordinator:{key} is not an option", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains($"Coordinator:{key} is not a known option", refusal.Message, StringComparison.Ordinal);
         Assert.Contains(", Listen, ", refusal.Message, StringComparison.Ordinal);
     }
 
@@ -84,7 +84,7 @@ public sealed class OptionsReaderTests
     [InlineData("ConnectionString")]
     [InlineData("ConnectionStrings:Coordinator")]
     public void A_misplaced_connection_string_is_reported_with_the_correct_location(string key) => Assert.Contains(
-        "is ConnectionStrings:Coordinator, beside this section", Assert.Throws<StartupException>(() => Read((key, "x"))).Message, StringComparison.Ordinal);
+        "belongs in ConnectionStrings:Coordinator, outside this section", Assert.Throws<StartupException>(() => Read((key, "x"))).Message, StringComparison.Ordinal);
 
     [Fact]
     public void The_group_count_also_applies_to_a_restore()

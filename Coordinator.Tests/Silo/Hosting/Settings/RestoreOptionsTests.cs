@@ -20,10 +20,10 @@ public sealed class RestoreOptionsTests
     [InlineData("Restore:Floor", "--restore", "a", "--floor", "9223372036854775807")]
     [InlineData("Restore:HoldBack", "--restore", "a", "--hold-back", "30")]
     [InlineData("Restore:HoldBack", "--restore", "a", "--hold-back", "2d")]
-    [InlineData("a time from 0ms to 1441m", "--restore", "a", "--hold-back", "1442m")]
+    [InlineData("a duration from 0ms to 1441m", "--restore", "a", "--hold-back", "1442m")]
     [InlineData("--restore", "--hold-back", "30s")]
     [InlineData("--restore", "--floor", "7")]
-    [InlineData("given twice", "--restore", "a", "--restore=b")]
+    [InlineData("specified more than once", "--restore", "a", "--restore=b")]
     public void Invalid_restore_options_are_rejected_by_name(string named, params string[] args)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read(args));

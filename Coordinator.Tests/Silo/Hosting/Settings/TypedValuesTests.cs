@@ -73,7 +73,7 @@ public sealed class TypedValuesTests : IDisposable
     {
         StartupException refusal = Assert.Throws<StartupException>(
             () => OptionsReader.Read(Configuration(("Logging:LogLevel:Microsoft", "loud"))));
-        Assert.Contains("Logging:LogLevel:Microsoft is \"loud\": allowed is Trace, Debug, Information", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("Logging:LogLevel:Microsoft is \"loud\": expected one of Trace, Debug, Information", refusal.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -117,7 +117,7 @@ public sealed class TypedValuesTests : IDisposable
     [InlineData("AllowedOrigins", "https://console.example/app")]
     [InlineData("AllowedOrigins", "https://*.example")]
     public void An_allowed_host_or_origin_that_can_never_match_is_reported_with_the_reason(string name, string value) => Assert.StartsWith(
-        $"Coordinator:{name} has \"{value}\", which no request matches", Assert.Single(Read((name, value)).Unused), StringComparison.Ordinal);
+        $"Coordinator:{name} contains \"{value}\", which cannot match any request", Assert.Single(Read((name, value)).Unused), StringComparison.Ordinal);
 
     private static IConfigurationRoot Configuration(params (string Name, string Value)[] settings) => new ConfigurationBuilder()
         .AddInMemoryCollection(settings.Select(one => KeyValuePair.Create(one.Name, (string?)one.Value))).Build();
