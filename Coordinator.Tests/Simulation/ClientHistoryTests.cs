@@ -18,17 +18,17 @@ public sealed class ClientHistoryTests
     [Theory]
     [Trait("Category", "Long")]
     // Lost writes.
-    [InlineData("answers when appended", 1UL)]
+    [InlineData("a command is acknowledged before it commits", 1UL)]
     // Writes that are applied twice.
-    [InlineData("a repeat executed again", 1UL)]
-    [InlineData("a repeat outside a session", 1UL)]
+    [InlineData("a retried request is executed twice", 1UL)]
+    [InlineData("a request is retried without a session", 1UL)]
     // Conditions that are ignored.
-    [InlineData("the first branch done for the second", 3UL)]
+    [InlineData("a transaction always runs its success branch", 3UL)]
     // Grants that were no longer requested, or that another client still held.
-    [InlineData("a cancelled wait that goes on", 3UL)]
-    [InlineData("a token used again", 1UL)]
-    [InlineData("a grant to an ended session", 21UL)]
-    [InlineData("sessions that expire early", 5UL)]
+    [InlineData("a canceled wait stays in the queue", 3UL)]
+    [InlineData("a fencing token is reused", 1UL)]
+    [InlineData("a lock is granted to an ended session", 21UL)]
+    [InlineData("sessions expire early", 5UL)]
     public void Client_histories_alone_detect_a_planted_bug(string name, ulong seed)
     {
         PlantedBug bug = PlantedBugs.Named(name) with

@@ -14,7 +14,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     private const long SeedsMax = 50;
 
     /// <summary>One bug in the source code and one in the simulated storage.</summary>
-    private static readonly string[] Everyday = ["a vote for a shorter log", "acknowledged before the write"];
+    private static readonly string[] Everyday = ["a peer votes for an outdated log", "a write is acknowledged before it is durable"];
 
     /// <summary>
     /// Bugs that appear in only one of hundreds or thousands of seeds, mostly because a database is rarely rolled back
@@ -23,8 +23,12 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     /// </summary>
     private static readonly string[] Rare =
     [
-        "storage that knows no members trusted", "storage compared before anyone has answered", "the file beside the silo ignored",
-        "every timeline taken for the known one", "what was seen of others forgotten", "a stored tail taken for committed",
+        "storage without a membership is trusted",
+        "the rollback check does not wait for other peers",
+        "the durability marker file is ignored",
+        "the rollback check accepts any database timeline",
+        "the durability markers of other peers are not loaded",
+        "a stored log tail is treated as committed",
     ];
 
     public static TheoryData<string> Few => [.. Everyday];

@@ -13,11 +13,11 @@ public sealed class ShrinkerTests
 
     [Fact]
     public void Failing_seed_shrinks_to_a_smaller_replayable_run_that_violates_the_same_invariant() =>
-        Shrinks("a vote forgotten by a restart");
+        Shrinks("a restart loses the vote");
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Failing_seed_that_needs_more_runs_also_shrinks_and_replays() => Shrinks("re-activation that only looks");
+    public void Failing_seed_that_needs_more_runs_also_shrinks_and_replays() => Shrinks("reactivation does not take over the row");
 
     private static void Shrinks(string name)
     {
@@ -38,7 +38,7 @@ public sealed class ShrinkerTests
     [Fact]
     public void Bug_that_needs_no_fault_shrinks_to_a_run_without_faults()
     {
-        PlantedBug bug = PlantedBugs.Named("acknowledged before the write");
+        PlantedBug bug = PlantedBugs.Named("a write is acknowledged before it is durable");
         // Every seed exposes this bug, but some need network disturbance or a fault to expose it in time.
         ShrunkRun[] shrunk = [.. Enumerable.Range(1, 6).Select(seed => new Shrinker((ulong)seed, bug, RunsMax).Shrink()).OfType<ShrunkRun>()];
         ShrunkRun least = Assert.Single(shrunk.Where(run => run.Faults.Count == 0 && run.Smallest.IsCalm).Take(1));
@@ -49,10 +49,10 @@ public sealed class ShrinkerTests
     [Trait("Category", "Long")]
     public void Printed_command_replays_the_violation()
     {
-        PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a token used again"));
+        PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a fencing token is reused"));
         ulong seed = program.Hunt(SeedsMax).Seed!.Value;
         using var shrinking = new StringWriter();
-        Assert.Equal(1, program.Run(["--shrink", $"{seed}", "--only", "a token used again", "--limit", "40"], shrinking, TextWriter.Null));
+        Assert.Equal(1, program.Run(["--shrink", $"{seed}", "--only", "a fencing token is reused", "--limit", "40"], shrinking, TextWriter.Null));
         string[] lines = shrinking.ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries);
         string command = lines.Single(line => line.StartsWith("replay: ", StringComparison.Ordinal));
         string violation = lines.Single(line => line.StartsWith("at ", StringComparison.Ordinal)).Split(" s: ", 2)[1];

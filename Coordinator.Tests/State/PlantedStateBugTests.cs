@@ -15,23 +15,23 @@ public sealed class PlantedStateBugTests
     private const string Name = "After all others";
 
     [Theory]
-    [InlineData("one compare that holds is enough")]
+    [InlineData("a transaction requires only one true comparison")]
     [InlineData("a bound key outlives its session")]
-    [InlineData("history left out of the snapshot")]
-    [InlineData("a roll-back that keeps new keys")]
-    [InlineData("the first branch done for the second")]
+    [InlineData("a snapshot loses the configuration history")]
+    [InlineData("a rollback keeps newer keys")]
+    [InlineData("a transaction always runs its success branch")]
     public void Planted_state_bug_is_detected(string name) => AssertNoticed(name, CheckState);
 
     [Theory]
-    [InlineData("rights that nobody checks")]
-    [InlineData("a right that covers all names")]
-    [InlineData("a right to the first of several")]
-    [InlineData("a watch outlives the right to it")]
+    [InlineData("permissions are not checked")]
+    [InlineData("a permission ignores its prefix")]
+    [InlineData("permissions are checked only for the first resource")]
+    [InlineData("a watch outlives its permission")]
     public void Planted_access_control_bug_is_detected(string name) => AssertNoticed(name, AccessPropertyTests.CheckAlone);
 
     [Theory]
-    [InlineData("a quota that nobody checks")]
-    [InlineData("what a quota counts drifts")]
+    [InlineData("quotas are not checked")]
+    [InlineData("quota usage does not decrease on release")]
     public void Planted_quota_bug_is_detected(string name) => AssertNoticed(name, CheckQuotas);
 
     private static void CheckState() => StatePropertyTests.Check(1);
