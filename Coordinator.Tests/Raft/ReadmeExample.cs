@@ -16,7 +16,7 @@ internal static class ReadmeExample
         {
             Ready ready = Raft.Ready();
             if (!ready.HardState.IsEmpty) log.SetHardState(ready.HardState);
-            log.Append(ready.Entries);      // A real node makes both durable here, before it sends anything.
+            log.Append(ready.Entries);    // A real node persists both before it sends any message.
             foreach (Entry entry in ready.CommittedEntries)
             {
                 string[] pair = Encoding.UTF8.GetString(entry.Data.Span).Split('=');
@@ -34,13 +34,13 @@ internal static class ReadmeExample
         MapNode[] nodes = [.. members.Voters.Select((_, i) => new MapNode(i + 1, new MemoryStorage(members)))];
         while (!nodes.Any(node => node.Raft.IsLeader))
         {
-            Array.ForEach(nodes, node => node.Raft.Tick());            // Time is yours: say, a tick every 100 ms.
+            Array.ForEach(nodes, node => node.Raft.Tick());    // A real node ticks on a timer, such as every 100 ms.
             Exchange(nodes);
         }
 
-        nodes.Single(node => node.Raft.IsLeader).Raft.Propose("colour=blue"u8.ToArray());
+        nodes.Single(node => node.Raft.IsLeader).Raft.Propose("color=blue"u8.ToArray());
         Exchange(nodes);
-        return nodes;                                                  // In every Map, colour is blue.
+        return nodes;    // Every Map now contains color=blue.
     }
 
     private static void Exchange(MapNode[] nodes)

@@ -4,7 +4,7 @@ public sealed class ReadmeExampleTests
 {
     [Fact]
     public void The_example_replicates_its_value_to_every_node() =>
-        Assert.All(ReadmeExample.Run(), node => Assert.Equal("blue", node.Map["colour"]));
+        Assert.All(ReadmeExample.Run(), node => Assert.Equal("blue", node.Map["color"]));
 
     [Fact]
     public void The_README_contains_the_example_that_is_tested()
