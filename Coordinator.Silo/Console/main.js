@@ -1,4 +1,4 @@
-// Starts the console: the frame of the page, and in it the view that the address asks for.
+// Starts the console: renders the page frame and the view that the URL selects.
 
 import { token } from './lib/api.js';
 import { h, render } from './lib/dom.js';
@@ -28,7 +28,7 @@ import { sessionsView } from './views/sessions.js';
 import { tokensView } from './views/tokens.js';
 import { waitsView } from './views/waits.js';
 
-/** By the first part of the address; a longer address has a view of its own. */
+/** Selects a view by the first segment of the route. Further segments can select a detail view. */
 const views = {
   '': () => overviewView,
   held: parts => (parts.length > 2 ? holdingView : heldView),
@@ -62,7 +62,7 @@ function show() {
   view = Object.assign(create({ parts: parts.slice(1), query, redraw: draw, refresh: live.refresh }), { create });
   live.start(view);
   draw();
-  // Whoever reads with his ears is told where he is now; but not while he types into a filter of the page.
+  // Moving the focus announces the new page to screen readers. Keep the focus while the user types in a filter.
   if (!isSame || parts.length > 1) document.querySelector('main')?.focus({ preventScroll: true });
   scrollTo(0, 0);
 }
@@ -80,7 +80,7 @@ function draw() {
         { key: 'title', class: view.isName ? 'name' : null },
         typeof view.heading === 'function' ? view.heading(data) : (view.heading ?? view.title),
       ),
-      // A silo that refuses something answers.
+      // A server that rejects a request is reachable, so show its error instead of the connection warning.
       lostAt && (!error || error.code === 'Unreachable') ? silence(data === undefined ? null : lostAt) : error && problem(error),
       data !== undefined
         ? view.draw(data, { isPast: lostAt !== null })
@@ -95,37 +95,41 @@ function problem(error) {
   if (error.status === 401) {
     return note(
       'warn',
-      token.get() ? 'The silo does not accept your access token: ' : 'The silo wants to know who you are: ',
+      token.get() ? 'The server rejected your access token: ' : 'The server requires authentication: ',
       h('a', { href: link('access') }, 'sign in with an access token'),
       '. ',
       h('small', null, error.message),
     );
   }
-  if (error.code === 'PermissionDenied') return note('warn', 'You may not see this. ', h('a', { href: link('access') }, 'What may I do?'));
-  if (error.status === 503) return note('warn', error.message, ' The page tries again by itself.');
+  if (error.code === 'PermissionDenied')
+    return note('warn', 'You do not have permission to view this page. ', h('a', { href: link('access') }, 'View your permissions'));
+  if (error.status === 503) return note('warn', error.message, ' The page retries automatically.');
   return note('bad', error.message);
 }
 
-/** What is shown is old, and may be wrong by now: the others know. */
+/** Warns that the displayed data may be stale, and links to the other servers. */
 function silence(since) {
   const others = otherSilos();
   return note(
     'bad',
-    h('b', null, 'The silo does not answer.'),
-    since ? ` The page is as it was at ${timeOf(since)}, and tries again by itself. ` : ' The page tries again by itself. ',
+    h('b', null, 'The server is not responding.'),
+    since ? ` The page shows data from ${timeOf(since)} and retries automatically. ` : ' The page retries automatically. ',
     others.length > 0 && [
-      'Look at another silo: ',
+      'Try another server: ',
       joined(others.map(silo => h('a', { key: silo.silo, href: new URL(location.hash, silo.url).href }, silo.silo))),
       '.',
     ],
   );
 }
 
-/** Until the silo has said what the caller may do, all that the page offers stays to be refused by the silo. */
+/**
+ * Loads the caller's permissions, with retries. Until they are known, the page offers every action and relies on the
+ * server to reject it.
+ */
 async function learnRights(isFirst = true) {
   try {
     await learn();
-    // Lists are asked for where he may look.
+    // Reload the view, because the permissions determine which prefixes it queries.
     if (!isFirst) live?.refresh();
   } catch {
     setTimeout(learnRights, RETRY_MS, false);
@@ -142,9 +146,9 @@ document.addEventListener('keydown', event => {
 });
 addEventListener('hashchange', show);
 addEventListener('signed', () => learnRights().then(show));
-// A new policy may have changed what he may do; the page that has put it stays.
+// A new policy may change the caller's permissions. Reload them without recreating the policy page.
 addEventListener('rights', () => learnRights());
 learnRights();
-// Only the overview needs it, unless the silo dies.
+// Load the server list now, so that the page can link to other servers if this one fails.
 readStatus().catch(() => null);
 show();

@@ -1,16 +1,16 @@
-// Calls of the silo's HTTP interface. Addresses are relative to the page, so it works below whatever path the silo is mapped to.
+// Calls the server's HTTP API. URLs are relative to the page, so the console works under any base path.
 
 const TOKEN = 'coordinator.token';
 const PATIENCE_MS = 15000;
 
-/** A read that takes longer may wait for a quorum that is not there. */
+/** A read that takes longer than this may be blocked by a missing quorum. */
 const SLOW_MS = 1000;
 const QUORUM_CHECK_MS = 2000;
 
-/** Whether reads are answered from this silo's own state, as no quorum confirms it. */
+/** Whether reads use this server's local state because the cluster has no quorum. */
 let lacksQuorum = false;
 
-/** The silo has said no. `code` is as in docs/http.md; 'Unreachable' when nothing answers. */
+/** A failed request. `code` is an error code from docs/http.md, or 'Unreachable' if the server did not respond. */
 export class Refusal extends Error {
   constructor(code, detail, status = 0) {
     super(detail);
@@ -19,7 +19,7 @@ export class Refusal extends Error {
   }
 }
 
-/** What a header takes; anything else would make all calls fail. */
+/** Whether the text is valid in an HTTP header. A token with other characters would make every request fail. */
 export const isToken = text => /^[!-~]*$/.test(text);
 
 export const token = {
@@ -29,7 +29,7 @@ export const token = {
 
 export const isWithoutQuorum = () => lacksQuorum;
 
-/** The path of a thing with a name; its slashes are sent as %2F. */
+/** Returns the path of a named resource. Slashes in the name are encoded as %2F. */
 export const pathOf = (collection, name) => `v1/${collection}/${encodeURIComponent(name)}`;
 
 export const collectionOf = kind => ({ lock: 'locks', semaphore: 'semaphores', election: 'elections', lease: 'leases' })[kind];
@@ -44,7 +44,7 @@ export function address(path, query = {}) {
 
 export const headers = extra => (token.get() ? { ...extra, Authorization: `Bearer ${token.get()}` } : { ...extra });
 
-/** The response of a call that went well. */
+/** Sends a request and returns the successful response. Throws a `Refusal` if the request fails. */
 export async function call(method, path, { query, body, headers: extra, signal } = {}) {
   const patience = new AbortController();
   const timer = setTimeout(() => patience.abort(), PATIENCE_MS);
@@ -60,14 +60,14 @@ export async function call(method, path, { query, body, headers: extra, signal }
     });
     if (response.ok) return response;
     const problem = await response.json().catch(() => ({}));
-    throw new Refusal(problem.code ?? 'Unknown', problem.detail ?? `The silo answers ${response.status}.`, response.status);
+    throw new Refusal(problem.code ?? 'Unknown', problem.detail ?? `The server returned HTTP status ${response.status}.`, response.status);
   } catch (error) {
     if (error instanceof Refusal || signal?.aborted) throw error;
     throw new Refusal(
       'Unreachable',
       method === 'GET'
-        ? 'The silo does not answer.'
-        : 'The silo does not answer: it may or may not have been done. Look before you do it again.',
+        ? 'The server is not responding.'
+        : 'The server is not responding. The operation may or may not have been applied. Check the result before you retry.',
     );
   } finally {
     clearTimeout(timer);
@@ -75,10 +75,10 @@ export async function call(method, path, { query, body, headers: extra, signal }
   }
 }
 
-/** Reads JSON. Without a quorum it shows what this silo knows, and the page says that it is so. */
+/** Reads JSON. Without a quorum, returns this server's local state, and the page shows a warning. */
 export const read = async (path, query, signal) => (await get(path, query, signal)).json();
 
-/** As `read`, for what is no JSON. */
+/** Like `read`, but returns the raw response. */
 export async function get(path, query, signal) {
   if (!lacksQuorum) {
     try {
@@ -91,10 +91,13 @@ export async function get(path, query, signal) {
   return call('GET', path, { query: { ...query, consistency: isAboutPeers(path) ? undefined : 'serializable' }, signal });
 }
 
-/** These are answered without a quorum anyway, and take no such parameter. */
+/** Peer endpoints work without a quorum and do not accept the `consistency` parameter. */
 const isAboutPeers = path => path.startsWith('v1/groups/');
 
-/** A silo looks for a quorum for some seconds before it says that there is none. Its health says so at once. */
+/**
+ * Performs a linearizable read. The server takes several seconds to fail a read without a quorum, so a slow read also
+ * checks the health endpoint, which reports a missing quorum immediately.
+ */
 async function getConfirmed(path, query, signal) {
   const patience = new AbortController();
   const leave = () => patience.abort();
@@ -103,7 +106,7 @@ async function getConfirmed(path, query, signal) {
   try {
     return await call('GET', path, { query, signal: patience.signal });
   } catch (error) {
-    throw patience.signal.aborted && !signal?.aborted ? new Refusal('NoQuorum', 'There is no quorum.', 503) : error;
+    throw patience.signal.aborted && !signal?.aborted ? new Refusal('NoQuorum', 'The cluster has no quorum.', 503) : error;
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', leave);
@@ -124,7 +127,7 @@ async function awaitQuorum() {
   }
 }
 
-/** Null when there is no such thing. */
+/** Like `read`, but returns null if the resource does not exist. */
 export const find = (path, query, signal) =>
   read(path, query, signal).catch(error => {
     if (error.status === 404) return null;

@@ -1,9 +1,9 @@
-// Differences between two texts, line by line: the longest common subsequence of what is left between equal beginnings and ends.
+// Compares two texts line by line. Skips their common prefix and suffix, then finds the longest common subsequence.
 
 const CELLS_MAX = 4_000_000;
 const CONTEXT = 3;
 
-/** Lines as { sign: ' ', '-', '+' or '…', text }; unchanged ones far from any change are left out. */
+/** Returns lines as { sign: ' ', '-', '+' or '…', text }. Unchanged lines far from any change are omitted. */
 export function diffLines(before, after) {
   const old = before.split('\n'),
     now = after.split('\n');
@@ -20,7 +20,7 @@ const removed = text => ({ sign: '-', text });
 const added = text => ({ sign: '+', text });
 
 function compare(old, now) {
-  // Past that it would take the page too long: shown as replaced, which is true as well.
+  // A larger comparison would block the page for too long. Show all lines as replaced, which is also a valid diff.
   if (old.length * now.length > CELLS_MAX) return [...old.map(removed), ...now.map(added)];
   const width = now.length + 1;
   const lengths = new Uint32Array((old.length + 1) * width);

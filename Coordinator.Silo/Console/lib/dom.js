@@ -1,18 +1,22 @@
-// Builds and updates the page. h() describes an element, render() makes the document so, and changes only what differs: focus,
-// selections and half-typed input stay. Text becomes text nodes and attributes alone, so nobody's text is ever markup.
+// Builds and updates the DOM. h() describes an element, and render() applies only the differences, which preserves
+// focus, selections and partial input. Text is written only to text nodes and attributes, so it is never parsed as
+// markup.
 
 const SVG = 'http://www.w3.org/2000/svg';
 const PROPERTIES = new Set(['value', 'checked', 'disabled', 'selected', 'hidden', 'readOnly', 'indeterminate']);
 
-/** New elements that are to be told to somebody as soon as they are in the document. */
+/** New elements whose `ref` callback runs once they are in the document. */
 const added = [];
 
-/** A child may be text, a number, another h(), or a list of them; null and false are nothing, but keep their place. */
+/**
+ * Describes an element. A child is text, a number, another h() or an array of these. Null and false render nothing but
+ * keep their position.
+ */
 export function h(tag, properties, ...children) {
   return { tag, properties: properties ?? {}, children: normalize(children), node: null };
 }
 
-/** Makes `children` the contents of `parent`. Items of lists are followed by their `key`. */
+/** Renders `children` as the contents of `parent`. List items are matched across renders by their `key`. */
 export function render(parent, ...children) {
   const next = normalize(children);
   update(parent, parent.rendered ?? [], next);
@@ -65,7 +69,7 @@ function patch(parent, old, item) {
   const properties = old?.properties ?? {};
   for (const name of Object.keys(properties)) if (!(name in item.properties)) set(item.node, name, null);
   update(item.node, old?.children ?? [], item.children);
-  // After the children: a select's value is one of its options.
+  // Set properties after the children, because the value of a select must match an existing option.
   for (const [name, value] of Object.entries(item.properties)) if (properties[name] !== value) set(item.node, name, value);
   if (!old && item.properties.ref) added.push(item);
 }
@@ -73,7 +77,7 @@ function patch(parent, old, item) {
 function set(node, name, value) {
   if (name === 'key' || name === 'ref') return;
   if (name.startsWith('on')) node[name.toLowerCase()] = value;
-  // The page's policy forbids styles in attributes; as properties they are the script's own.
+  // The Content Security Policy forbids style attributes, but allows a script to set style properties.
   else if (name === 'styles') Object.assign(node.style, value);
   else if (PROPERTIES.has(name)) node[name] = value ?? (typeof node[name] === 'string' ? '' : false);
   else if (value === null || value === undefined || value === false) node.removeAttribute(name);

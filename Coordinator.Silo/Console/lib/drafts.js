@@ -1,22 +1,22 @@
-// What somebody has typed and not stored yet, by key. It outlives the page it was typed on, as the access token does: until the tab is closed.
+// Stores unsaved edits by key. Like the access token, a draft survives navigation and lasts until the tab is closed.
 
 const PREFIX = 'coordinator.draft.';
 
-/** Null when there is none. */
+/** Returns the draft of a key, or null if the key has no draft. */
 export const draftOf = key => JSON.parse(sessionStorage.getItem(PREFIX + key));
 
 export function keepDraft(key, draft) {
   try {
     sessionStorage.setItem(PREFIX + key, JSON.stringify(draft));
   } catch {
-    // It is too large for what a browser keeps: then it is on the page alone.
+    // The draft exceeds the browser's storage quota, so it exists only in the editor.
     dropDraft(key);
   }
 }
 
 export const dropDraft = key => sessionStorage.removeItem(PREFIX + key);
 
-/** Whoever uses this tab next has nothing to do with them. */
+/** Deletes all drafts, so that the next user of this tab cannot see them. */
 export const dropDrafts = () =>
   Object.keys(sessionStorage)
     .filter(name => name.startsWith(PREFIX))

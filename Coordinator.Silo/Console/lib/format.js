@@ -1,4 +1,4 @@
-// How spans of time, numbers and sizes are written.
+// Formats durations, times, numbers and sizes.
 
 const numbers = new Intl.NumberFormat('en', { useGrouping: true });
 
@@ -23,7 +23,7 @@ export function duration(seconds) {
 
 const two = value => String(value).padStart(2, '0');
 
-/** As a clock on the wall shows it here, with its time zone, as coordctl writes it too: 2026-12-20 14:00:05 +01:00. */
+/** Formats a time as local time with its UTC offset, as coordctl does: 2026-12-20 14:00:05 +01:00. */
 export function moment(time) {
   const at = new Date(time);
   const east = -at.getTimezoneOffset();
@@ -33,8 +33,8 @@ export function moment(time) {
 }
 
 /**
- * What somebody has typed for a time, here: 2026-12-20 14:00, or 14:00 alone for the last time that it was that. Null: it is none, or yet to
- * come.
+ * Parses a local time such as 2026-12-20 14:00. A time of day such as 14:00 means its most recent occurrence. Returns
+ * null if the text is invalid or the time is in the future.
  */
 export function readMoment(text) {
   const clock = /^(\d{1,2}):(\d\d)(?::(\d\d))?$/.exec(text.trim());
@@ -46,7 +46,7 @@ export function readMoment(text) {
   return Number.isNaN(at.getTime()) || at > Date.now() ? null : at;
 }
 
-/** Of today, to the second. */
+/** Formats the local time of day, to the second. */
 export const timeOf = time => new Date(time).toLocaleTimeString('en-GB');
 
 export const sizeOf = count =>
@@ -54,6 +54,6 @@ export const sizeOf = count =>
 
 export const plural = (count, one, many = `${one}s`) => `${number(count)} ${count === 1 ? one : many}`;
 
-/** Cut in the middle, where long names differ least. */
+/** Shortens text by removing its middle, where long names differ least. */
 export const shorten = (text, max) =>
   text.length <= max ? text : `${text.slice(0, Math.ceil(max / 2) - 1)}…${text.slice(text.length - Math.floor(max / 2))}`;

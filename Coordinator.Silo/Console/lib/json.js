@@ -1,4 +1,4 @@
-// Where JSON is broken. Settings may have comments, and a comma at the end of a list or an object, as in appsettings.json.
+// Locates syntax errors in JSON. As in appsettings.json, comments and trailing commas are allowed.
 
 const SPACE = /(?:\s|\/\/[^\n]*|\/\*[\s\S]*?\*\/)*/y;
 const STRING = /"(?:[^"\\\u0000-\u001f]|\\(?:["\\/bfnrt]|u[\da-fA-F]{4}))*"/y;
@@ -7,10 +7,13 @@ const NEXT = /"[^"\n]{0,20}"?|[\w.+-]{1,20}|./y;
 
 class Broken extends Error {}
 
-/** As an object or a list, perhaps after a comment. */
+/** Whether the text starts with an object or an array, ignoring leading comments. */
 export const beginsAsJson = text => /^(?:\s|\/\/[^\n]*|\/\*[\s\S]*?\*\/)*[[{]/.test(text);
 
-/** @returns null: it is JSON; otherwise { at, problem }: how many characters are before the mistake, and what it is, with its line */
+/**
+ * Validates JSON text.
+ * @returns null if the text is valid; otherwise { at, problem }, the error's offset and a message with its line number
+ */
 export function jsonProblem(text) {
   try {
     JSON.parse(plain(text));
@@ -20,7 +23,7 @@ export function jsonProblem(text) {
   }
 }
 
-/** What stands in quotes is kept. */
+/** Removes comments and trailing commas outside of strings. */
 const plain = text =>
   text
     .replace(/("(?:\\.|[^"\\])*")|\/\/[^\n]*|\/\*[\s\S]*?\*\//g, (_, quoted) => quoted ?? ' ')
@@ -47,7 +50,7 @@ function mistakeIn(text) {
     throw new Broken(problem);
   };
   const lack = what => fail(`${what} is missing ${at < text.length ? `before ${see(NEXT)}` : 'at the end'}`);
-  const string = () => take(STRING) || fail('what begins with " has no end on its line, or a \\ in it that means nothing');
+  const string = () => take(STRING) || fail('a string is not closed on its line or contains an invalid escape sequence');
   const items = (end, item) => {
     while (!takeSign(end)) {
       item();
@@ -57,7 +60,7 @@ function mistakeIn(text) {
   const value = () => {
     if (takeSign('{')) {
       items('}', () => {
-        if (text[at] !== '"') lack('a name in double quotes');
+        if (text[at] !== '"') lack('a property name in double quotes');
         string();
         if (!takeSign(':')) lack('a colon');
         value();
@@ -69,10 +72,10 @@ function mistakeIn(text) {
   try {
     value();
     take(SPACE);
-    fail(at < text.length ? `${see(NEXT)} is too much` : 'it is no JSON');
+    fail(at < text.length ? `unexpected ${see(NEXT)} after the value` : 'the text is not valid JSON');
   } catch (error) {
-    // Otherwise it is nested too deeply to be looked through.
-    const problem = error instanceof Broken ? error.message : 'it is no JSON';
+    // Any other error means that the text is nested too deeply to parse.
+    const problem = error instanceof Broken ? error.message : 'the text is not valid JSON';
     return { at, problem: `Line ${text.slice(0, at).split('\n').length}: ${problem}.` };
   }
 }

@@ -1,8 +1,8 @@
-// Keys with their values, as the silo has them now or had them at a revision.
+// Reads and writes configuration keys, at the current or an earlier revision.
 
 import { call, get, pathOf } from './api.js';
 
-/** Null when there is none of that name. `text` is null for bytes that are no text. */
+/** Loads a key, or returns null if it does not exist. `text` is null if the value is not valid UTF-8. */
 export async function loadKey(key, { revision, signal } = {}) {
   try {
     const response = await get(pathOf('config', key), { revision }, signal);
@@ -26,15 +26,16 @@ export async function loadKey(key, { revision, signal } = {}) {
 }
 
 /**
- * The states of a key before `entry`, the latest first, at most `count`. `isWhole`: there was none before them.
- * @param known states that need not be asked for
+ * Loads up to `count` versions of a key that precede `entry`, newest first. `isWhole` is true if no earlier version
+ * exists.
+ * @param known versions that are already loaded and need no request
  */
 export async function loadHistory(entry, count, known, signal) {
   const states = [];
   let last = entry;
   try {
     while (states.length < count) {
-      // Its first version has no earlier one, whatever a key of the same name was before.
+      // The history ends at version 1, even if a deleted key had the same name.
       if (last.version === 1) return { states, isWhole: true };
       last = known.find(isBefore(last)) ?? (await loadKey(entry.key, { revision: last.modifyRevision - 1, signal }));
       if (!last) return { states, isWhole: true };
@@ -47,10 +48,10 @@ export async function loadHistory(entry, count, known, signal) {
   return { states, isWhole: last.version === 1 };
 }
 
-/** Versions begin anew when a key does. */
+/** Version numbers restart when a key is recreated, so the create revision must match too. */
 const isBefore = next => state => state.createRevision === next.createRevision && state.version === next.version - 1;
 
-/** @param revision that has changed it last; 0: there must be none. */
+/** @param revision the expected revision of the last change, or 0 if the key must not exist */
 export async function saveKey(key, text, contentType, revision) {
   const response = await call('PUT', pathOf('config', key), {
     query: { expectedRevision: revision },

@@ -1,5 +1,5 @@
-// Places the nodes of a graph in columns: who waits on the left, what he waits for to the right of him, and so on. Edges that close a
-// cycle are left out while columns are found.
+// Lays out a graph in columns, with each waiter to the left of the resource that it waits for. Edges that close a cycle
+// are ignored when columns are assigned.
 
 const GAP_X = 52,
   GAP_Y = 14,
@@ -7,8 +7,9 @@ const GAP_X = 52,
   SWEEPS = 6;
 
 /**
- * Gives each node x and y, its `width` and `height` known, and each edge that crosses columns the places that it goes `through`;
- * returns the size of the whole. What is not connected stands one below the other, and begins at the left until `alignRight` is called.
+ * Sets x and y on each node, which must have a `width` and `height`. Sets the waypoints (`through`) of each edge that
+ * crosses columns. Returns the total size. Connected components are stacked vertically and left-aligned until
+ * `alignRight` is called.
  */
 export function place(nodes, edges) {
   const byId = new Map(nodes.map(node => [node.id, node]));
@@ -39,7 +40,7 @@ export function place(nodes, edges) {
   return { width: right, height: Math.max(0, top - GROUP_GAP), alignRight };
 }
 
-/** The largest group of connected nodes first. */
+/** Returns the connected components, largest first. */
 function connected(nodes, edges) {
   const beside = new Map(nodes.map(node => [node.id, []]));
   edges.forEach(edge => {
@@ -66,7 +67,7 @@ function withoutCycles(nodes, edges) {
   edges.forEach(edge => next.get(edge.from).push(edge));
   const state = new Map(),
     closing = new Set();
-  // Those that nobody waits for begin: then cycles are cut where they are entered.
+  // Start at nodes without incoming edges, so that each cycle is cut at its entry point.
   const entered = new Set(edges.map(edge => edge.to));
   for (const root of [...nodes.filter(node => !entered.has(node.id)), ...nodes]) {
     if (state.has(root.id)) continue;
@@ -88,7 +89,7 @@ function withoutCycles(nodes, edges) {
   return edges.filter(edge => !closing.has(edge));
 }
 
-/** Each node stands as far left as its distance to the last one behind it allows, so that edges are short. */
+/** Assigns each node the column directly to the left of its nearest target, which keeps edges short. */
 function columnsOf(group, edges, byId) {
   const before = new Map(group.map(node => [node.id, 0]));
   const next = new Map(group.map(node => [node.id, []]));
@@ -116,7 +117,10 @@ function columnsOf(group, edges, byId) {
   return [...columns].map(column => column ?? []);
 }
 
-/** An edge over several columns gets a narrow place in each, so that it passes between their nodes and not behind them. */
+/**
+ * Reserves a narrow slot in each column that an edge crosses, so that the edge passes between nodes and not behind
+ * them.
+ */
 function stepsOf(edge, columns, byId) {
   const steps = [];
   let from = edge.from;
@@ -132,7 +136,7 @@ function stepsOf(edge, columns, byId) {
   return [...steps, { from, to: edge.to }];
 }
 
-/** A node stands near the middle of those that it is connected with: few lines cross then. */
+/** Moves each node toward the average position of its neighbors to reduce edge crossings. */
 function sortColumns(columns, edges, byId) {
   const beside = new Map(columns.flat().map(node => [node.id, []]));
   edges.forEach(edge => {

@@ -1,5 +1,5 @@
-// Keeps a view up to date: it reads again every few seconds, and at once when an event stream says that something has changed. When a
-// read fails it tries again, and says since when the page is not live. A page that nobody sees asks nothing.
+// Keeps a view up to date. The view reloads every few seconds, and immediately when an event stream reports a change. A
+// failed read is retried, and the state records since when the data is stale. A hidden page sends no requests.
 
 import { isWithoutQuorum } from './api.js';
 import { follow } from './stream.js';
@@ -7,13 +7,13 @@ import { follow } from './stream.js';
 const EVERY_MS = 2000,
   RETRY_MAX_MS = 8000;
 
-/** After so many times without a read, as after a laptop's sleep, what is shown may be of another day. */
+/** After this many missed intervals, for example after a laptop sleeps, the displayed data may be very old. */
 const MISSED_MAX = 3;
 
-/** Who is silent for longer is not there, or may as well not be. */
+/** A server that does not respond within this time is treated as unreachable. */
 const SILENT_MS = 5000;
 
-/** What changes all the time is read no more often. */
+/** The minimum interval between reloads that change events trigger. */
 const NEWS_MS = 500;
 
 /** @param onChange called whenever `state` has changed */
@@ -24,13 +24,13 @@ export function createLive(onChange) {
     isWanted = false,
     hasNews = false;
 
-  /** For what somebody does on the page: he sees at once what comes of it. */
+  /** Reloads immediately, so that the user sees the result of an action. */
   function refresh() {
     isWanted = true;
     wake();
   }
 
-  /** For what others do. */
+  /** Schedules a reload after a change event. */
   function hear() {
     hasNews = true;
     wake();
@@ -59,7 +59,7 @@ export function createLive(onChange) {
       } catch (error) {
         if (ended.signal.aborted) return;
         failures++;
-        // What a silo refuses is an answer too: only silence, and what passes, means that the page is not live.
+        // A rejected request is still a response. Only an unreachable server or a transient error makes the data stale.
         const isLost = error.code === 'Unreachable' || error.status >= 500 || error.status === 429;
         Object.assign(state, { error, lostAt: isLost ? (readAt ?? state.lostAt ?? Date.now()) : null });
         if (!isLost) state.data = undefined;
@@ -68,7 +68,7 @@ export function createLive(onChange) {
       }
       Object.assign(state, { isLoading: false, isWithoutQuorum: isWithoutQuorum() });
       onChange();
-      // What somebody has searched for does not change under his hands.
+      // Views with `isOnce`, such as search results, do not reload while the user reads them.
       await pause(
         failures === 0 && view.isOnce
           ? null
@@ -79,7 +79,7 @@ export function createLive(onChange) {
     }
   }
 
-  /** @param span null: until somebody asks for it */
+  /** @param span the delay in milliseconds, or null to wait until a reload is requested */
   async function pause(span) {
     await sleep(NEWS_MS, () => isWanted);
     await sleep(span && span - NEWS_MS, () => isWanted || hasNews);
@@ -103,7 +103,7 @@ export function createLive(onChange) {
     clearTimeout(timer);
   }
 
-  /** A browser opens few connections to one address: only the page that is looked at has a stream. */
+  /** Browsers limit the connections to one host, so only a visible page keeps an event stream open. */
   async function watch(view) {
     while (!ended.signal.aborted) {
       if (document.hidden) {
@@ -118,9 +118,9 @@ export function createLive(onChange) {
       ended.signal.addEventListener('abort', check);
       await follow(view.watch.path, view.watch.query, seen.signal, hear);
       document.removeEventListener('visibilitychange', check);
-      // The silo has refused it for good.
+      // The server rejected the stream with a permanent error.
       if (!seen.signal.aborted) return;
-      // Of what changes until it is there again nobody tells.
+      // Events are missed while the page is hidden, so reload when it becomes visible.
       hear();
     }
   }

@@ -1,4 +1,5 @@
-// Who the silo takes the caller for, and what he may do. It decides nothing: the silo does. The page only leaves out what would be refused.
+// The caller's identity and permissions. The server enforces them. The page only hides or disables actions that the
+// server would reject.
 
 import { find, Refusal } from './api.js';
 
@@ -10,8 +11,8 @@ let me = null,
 export const caller = () => me;
 
 /**
- * `isRefused`: the silo serves only those who show who they are, or does not accept the token. It fails while the silo can't say whether
- * rights are enabled, as at its start.
+ * Loads the caller's identity and permissions. `isRefused` is true if the server requires authentication or rejects the
+ * token. Fails while the server does not know whether access control is enabled, for example during startup.
  */
 export function learn() {
   learning = find('v1/access/me')
@@ -21,15 +22,18 @@ export function learn() {
     })
     .then(answer => {
       me = answer;
-      if (me.enabled === undefined) throw new Refusal('Starting', "The silo can't find out yet what you may do.", 503);
+      if (me.enabled === undefined) throw new Refusal('Starting', 'The server cannot determine your permissions yet.', 503);
       return me;
     });
   return learning;
 }
 
-/** Whether all names that begin with `prefix` are granted. `kind` is as in the policy: config, lock, semaphore, election, lease. */
+/**
+ * Whether the caller has the permission for all names that start with `prefix`. `kind` is a kind from the policy:
+ * config, lock, semaphore, election or lease.
+ */
 export function may(permission, kind, prefix = '') {
-  // Unless the silo says that it asks for rights, everybody may do everything.
+  // Everything is allowed unless the server reports that access control applies to the caller.
   if (!asksForRights()) return true;
   return me.grants.some(
     grant =>
@@ -37,10 +41,12 @@ export function may(permission, kind, prefix = '') {
   );
 }
 
-/** Whether it is granted for any name at all: what changes peers, the policy and tokens has none. */
+/**
+ * Whether the caller has `administer` for any prefix. Changes to peers, the policy and tokens are not tied to a name.
+ */
 export const mayAdminister = () => !asksForRights() || me.grants.some(grant => grant.permissions.includes('administer'));
 
-/** Whether sessions and forced releases are shown to him, which are of all names. */
+/** Whether the caller can list sessions and forced releases, which requires `observe` for all names. */
 export const maySeeAll = () =>
   !asksForRights() ||
   ['config', ...HOLDING_KINDS].every(kind =>
@@ -49,19 +55,20 @@ export const maySeeAll = () =>
     ),
   );
 
-/** Whether he may see any name that somebody holds. */
+/** Whether the caller can see at least some held resources. */
 export const maySeeSome = () =>
   !asksForRights() || me.grants.some(grant => grant.permissions.includes('observe') || grant.permissions.includes('hold'));
 
-/** Whether what is a session's alone to do can be done in its place. */
+/** Whether the caller can perform operations on behalf of another caller's session. */
 export const mayActForOthers = () => !asksForRights();
 
-/** Sessions are their owner's alone. */
+/** Under access control, only the owner of a session or an operator can close it. */
 export const mayEndSession = session => !asksForRights() || (me.identity !== '' && me.identity === session.caller);
 
 /**
- * Where the caller may look below a prefix, as parameters of searches: a list is answered whole or not at all.
- * @param kind 'config', one kind of holding, or none for all of them
+ * Returns search parameters for the ranges under a prefix that the caller can read. The server rejects a listing unless
+ * the caller can read its whole range.
+ * @param kind 'config', one resource kind, or undefined for all resource kinds
  */
 export async function placesFor(permissions, kind, prefix) {
   await learning?.catch(() => null);
@@ -76,9 +83,9 @@ export async function placesFor(permissions, kind, prefix) {
       if (grant.kinds.length === 0 || kinds.every(one => grant.kinds.includes(one))) return [{ prefix: below }];
       return kinds.filter(one => grant.kinds.includes(one)).map(one => ({ prefix: below, kind: one }));
     });
-  // With no place at all the silo says why.
+  // If no range is readable, query the whole prefix so that the server returns the reason.
   return places.length > 0 ? places : everywhere;
 }
 
-/** Whether there may be things that the caller is not shown. */
+/** Whether access control applies to the caller, so that some items may be hidden. */
 export const asksForRights = () => Boolean(me?.enabled && !me.operator);

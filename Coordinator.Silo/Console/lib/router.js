@@ -1,4 +1,5 @@
-// Addresses within the page: #/held/lock/orders%2F42?kind=lock. Each part is encoded by itself, so names may have any text in them.
+// Routes within the page, such as #/held/lock/orders%2F42?kind=lock. Each segment is encoded separately, so a name can
+// contain any character.
 
 export function link(...parts) {
   const query = typeof parts.at(-1) === 'object' ? parts.pop() : {};
@@ -18,12 +19,12 @@ export function current() {
 }
 
 export const go = target => {
-  // Whoever asks for the same again wants to see what it is now.
+  // Navigating to the current route reloads the view.
   if (location.hash === target) dispatchEvent(new Event('hashchange'));
   else location.hash = target;
 };
 
-/** Changes the address without a new entry in the history: for filters, while somebody types. */
+/** Changes the URL without adding a history entry. Filters use this while the user types. */
 export const replace = target => history.replaceState(null, '', target);
 
 function decode(part) {

@@ -1,12 +1,14 @@
-// Searches what is held, or which keys there are, where the caller may look. The silo answers soon, however much there is, and says
-// where it has stopped: so it is asked on until there is enough.
+// Searches resources and keys in the ranges that the caller can read. The server limits the work for each request and
+// returns a continuation, so the search repeats until it has enough results.
 
 import { read } from './api.js';
 import { placesFor } from './rights.js';
 
 const PAGE_MAX = 1000;
 
-/** @param groups to be asked, unless a prefix says which; none: the silo asks all of them */
+/**
+ * @param groups the groups to query unless the prefix determines the group; if omitted, the server queries all groups
+ */
 export const searchHoldings = (query, wanted, signal, groups) =>
   search('v1/holdings', 'holdings', ['observe', 'hold'], query, wanted, signal, groups);
 

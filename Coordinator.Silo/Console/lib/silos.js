@@ -1,26 +1,27 @@
-// The silos as the last status told them: where to look when this one does not answer, and what all of them warn of.
+// Caches the server list from the last status response, to offer other servers when this one does not respond. Also
+// collects the warnings of all servers.
 
 import { read } from './api.js';
 
 let others = [];
 
-/** /v1/status. It wakes no group. */
+/** Reads /v1/status, which does not wake idle groups. */
 export async function readStatus(signal) {
   const status = await read('v1/status', {}, signal);
   others = (status.silos ?? []).filter(silo => silo.link !== 'self' && silo.url);
   return status;
 }
 
-/** With an address, those first that could be reached from here. */
+/** Returns the other servers that have a URL, reachable servers first. */
 export const otherSilos = () => [...others].sort((one, other) => (other.link === 'up') - (one.link === 'up'));
 
-/** What will hurt later, of all silos: { silo, code, detail }; `silo` is null where there is a single one. */
+/** Returns the warnings of all servers as { silo, code, detail }. `silo` is null for a single server. */
 export function warningsOf({ silos, warnings }) {
   const telling = (silos ?? []).filter(silo => silo.warnings);
-  // An earlier program tells its own alone.
+  // An older server version reports only its own warnings.
   if (telling.length === 0) return (warnings ?? []).map(warning => ({ silo: null, ...warning }));
   return telling.flatMap(({ silo, warnings: told }) => told.map(warning => ({ silo, ...warning })));
 }
 
-/** The version without what only its builder wants to know. */
+/** Returns the server's version with the commit hash shortened to eight characters. */
 export const programOf = silo => silo.program?.replace(/(\+.{8}).*/, '$1') ?? '';

@@ -1,4 +1,5 @@
-// Server-sent events, read with fetch, as EventSource can't send a token. It connects again by itself, after the last event that came.
+// Reads server-sent events with fetch, because EventSource cannot send a token. Reconnects automatically and resumes
+// after the last received event.
 
 import { address, headers } from './api.js';
 
@@ -14,7 +15,7 @@ export async function follow(path, query, signal, onEvent) {
         signal,
         cache: 'no-store',
       });
-      // What is refused for good is told by the page's own reads. History that is gone is nothing to wait for.
+      // After 410 the history is compacted, so restart from the present. The view's own reads report permanent errors.
       if (response.status === 410) last = null;
       else if (response.status >= 400 && response.status < 500 && response.status !== 429) return;
       if (response.ok) {
@@ -24,7 +25,7 @@ export async function follow(path, query, signal, onEvent) {
         }
       }
     } catch {
-      // A connection ends whenever a silo or a network does; so it is made again.
+      // The server or the network failed. Reconnect after the delay.
     }
     if (signal.aborted) return;
     await new Promise(next => setTimeout(next, RETRY_MS));

@@ -1,15 +1,15 @@
-// The end of a list that is given out oldest first, and can be long.
+// Reads the end of a long list that the server returns oldest first.
 
 import { read } from './api.js';
 
 const SHOWN = 200;
 
-/** The latest items, the last one first. Their numbers count up without a gap, so the end is found by halving. */
+/** Returns the latest items, newest first. Item numbers are consecutive, so a binary search finds the end. */
 export async function loadTail(path, name, group, signal) {
   const page = async (after, limit) => (await read(path, { group, after: after > 0 ? after : undefined, limit }, signal))[name];
   const [first] = await page(0, 1);
   if (!first) return [];
-  // `low` is there; `high` is not.
+  // Invariant of the search: item `low` exists and item `high` does not.
   let low = first.number,
     step = SHOWN;
   while ((await page(low + step - 1, 1)).length > 0) {

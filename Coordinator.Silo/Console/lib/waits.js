@@ -1,4 +1,4 @@
-// Who waits for whom: sessions and what they hold as a graph, made of resources as the silo describes them.
+// Builds the wait graph of sessions and resources from the server's resource descriptions.
 
 import { collectionOf, find, pathOf } from './api.js';
 import { searchHoldings } from './search.js';
@@ -12,15 +12,15 @@ export const resourceId = resource => `${resource.kind}:${resource.name}`;
 const holderId = holder => (holder.sessionId ? `session:${holder.sessionId}` : `lease:${holder.leaseId}`);
 
 /**
- * All that somebody waits for; `isPart`: there is more.
- * @param groups as for `searchHoldings`
+ * Loads the resources that have waiters. `isPart` is true if the result is truncated.
+ * @param groups see `searchHoldings`
  */
 export async function loadWaits(signal, groups) {
   const { items, more } = await searchHoldings({ waited: true }, RESOURCES_MAX, signal, groups);
   return { resources: items, isPart: more };
 }
 
-/** The resources themselves, then what their holders wait for, what the holders of that wait for, and so on. */
+/** Returns the `start` resources and, transitively, the resources that their holders wait for. */
 export async function loadChain(start, signal) {
   const known = new Map(start.map(resource => [resourceId(resource), resource]));
   const asked = new Set();
@@ -32,7 +32,7 @@ export async function loadChain(start, signal) {
       .slice(0, SESSIONS_MAX - asked.size);
     sessions.forEach(id => asked.add(id));
     const found = await Promise.all(sessions.map(id => find(`v1/sessions/${id}`, {}, signal)));
-    // Whoever may not see a session sees among the names that he may see what it waits for.
+    // If the caller cannot see a session, look for its waits among the resources that the caller can see.
     const hidden = new Set(sessions.filter((_, i) => !found[i]));
     if (hidden.size > 0) visible ??= (await loadWaits(signal)).resources;
     const seen =
@@ -54,8 +54,8 @@ export async function loadChain(start, signal) {
 }
 
 /**
- * Nodes are sessions (or owners of leases) and resources; an edge leads from who waits to what he waits for, and from there to who
- * has it. Many who only wait for the same are one node.
+ * Builds the wait graph. Nodes are sessions, lease owners and resources. Edges lead from a waiter to a resource and
+ * from a resource to its holders. Many sessions that only wait for the same resource are merged into one node.
  */
 export function graphOf(resources) {
   const nodes = new Map(),
@@ -75,8 +75,9 @@ export function graphOf(resources) {
         label: holder.label,
         sessionId: holder.sessionId,
       });
-      // Of a semaphore another holder may let go as well: only one without whose permits nobody can go on is certainly waited for. Who
-      // waits for what he has, as a reader who wants to write does, waits for the others.
+      // An edge is certain only if this holder must release before a waiter can proceed. For a semaphore, the permits
+      // of other holders may be enough. A holder that also waits, such as an upgrading reader, waits for the other
+      // holders.
       const isOwnWait = resource.waiters?.some(waiter => waiter.sessionId === holder.sessionId);
       const isCertain = !isOwnWait && (resource.kind !== 'semaphore' || resource.limit - holder.permits < wanted);
       edges.push({ from: id, to: holderId(holder), isHold: true, isCertain });
@@ -92,7 +93,7 @@ export function graphOf(resources) {
         label: nodes.get(waiterId)?.label || waiter.label,
         sessionId: waiter.sessionId,
       });
-      // A candidate waits for as long as another one leads, and works on meanwhile.
+      // An election candidate is not blocked: it keeps working while another candidate leads.
       edges.push({ from: waiterId, to: id, isCertain: resource.kind !== 'election' });
     }
     if (crowd.size > 0) {
@@ -104,13 +105,13 @@ export function graphOf(resources) {
   return { nodes: [...nodes.values()], edges };
 }
 
-/** A program that does several things at once lets go of one of them soon. */
+/** Shorter cycles are not reported, because a process with concurrent tasks often releases a resource soon. */
 const CIRCLE_SECONDS = 5;
 
-/** Whoever waits for longer has been forgotten, or waits for somebody who hangs. Of an election it says nothing. */
+/** A longer wait suggests a forgotten waiter or a hung holder. The limit does not apply to elections. */
 const LONG_SECONDS = 15 * 60;
 
-/** What somebody should look at: names whose holders wait for each other in a circle, and who has waited for very long, the longest first. */
+/** Finds waits that need attention: resources in a wait cycle, and very long waits (longest first). */
 export function troublesOf(resources) {
   const isOld = waiter => waiter.waitedSeconds >= CIRCLE_SECONDS;
   const settled = resources.map(resource => ({ ...resource, waiters: resource.waiters.filter(isOld) }));
@@ -126,10 +127,13 @@ export function troublesOf(resources) {
   };
 }
 
-/** Who keeps others waiting and waits for nothing himself, with how many wait because of him; the most first. */
+/**
+ * Finds the root blockers: holders that block others and wait for nothing. Sorted by the number of blocked sessions,
+ * highest first.
+ */
 export function causesOf(resources) {
   const waitsFor = new Map();
-  // A candidate is kept from nothing.
+  // Election candidates are not blocked.
   for (const resource of resources.filter(one => one.kind !== 'election')) {
     for (const waiter of resource.waiters ?? []) {
       waitsFor.set(waiter.sessionId, [...(waitsFor.get(waiter.sessionId) ?? []), resource]);
@@ -162,7 +166,10 @@ export function causesOf(resources) {
     .sort((one, other) => other.waiting - one.waiting);
 }
 
-/** Tarjan's strongly connected components, without recursion: all nodes of a cycle, and the edges between them, get `inCycle`. */
+/**
+ * Finds strongly connected components with an iterative Tarjan's algorithm. Sets `cycle` on the nodes of each cycle and
+ * `inCycle` on its edges.
+ */
 function markCycles(nodes, edges) {
   const next = new Map([...nodes.keys()].map(id => [id, []]));
   edges.filter(edge => edge.isCertain).forEach(edge => next.get(edge.from).push(edge.to));

@@ -1,4 +1,4 @@
-// The pages about rights: who is looking, and for who administers the policy and the tokens.
+// The tabs of the access pages: the caller's identity and, for administrators, the policy and the tokens.
 
 import { h } from '../lib/dom.js';
 import { mayAdminister } from '../lib/rights.js';
@@ -6,7 +6,7 @@ import { link } from '../lib/router.js';
 import { lacks } from './words.js';
 
 const PAGES = [
-  ['', 'You'],
+  ['', 'Your access'],
   ['policy', 'Policy'],
   ['tokens', 'Tokens'],
 ];

@@ -1,13 +1,13 @@
-// Asks before something is done, says what will happen, and shows what went wrong.
+// A confirmation dialog that describes an action, runs it and shows any error.
 
 import { h, render } from '../lib/dom.js';
 import { note } from './words.js';
 
 /**
- * @param body what will happen, exactly
- * @param fields { name, title, hint, value, required }, with `options` to choose from, or with `suggestions` for what is typed
- * @param run does it, given the fields' values; what it throws is shown, and the question stays
- * @returns whether it was done
+ * @param body the exact effect of the action
+ * @param fields { name, title, hint, value, required }, with `options` for a select or `suggestions` for a text input
+ * @param run performs the action with the field values; if it throws, the dialog shows the error and stays open
+ * @returns whether the action was performed
  */
 export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
   const opener = document.activeElement;
@@ -58,7 +58,7 @@ export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
           'div',
           { class: 'actions' },
           h('button', { type: 'submit', class: tone, disabled: state.isBusy }, state.isBusy ? 'Working…' : confirm),
-          // What has been sent can't be called back.
+          // A request that has been sent cannot be canceled.
           h('button', { type: 'button', onClick: () => dialog.close(), disabled: state.isBusy, autofocus: fields.length === 0 }, 'Cancel'),
         ),
       ),
@@ -76,10 +76,11 @@ export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
       draw({ isBusy: false, error: error.message });
     }
   }
-  // Escape, and on a phone the way back. A browser lets a second one through, unless the key itself is taken.
+  // Block Escape and a phone's back gesture while busy. Browsers ignore a second prevented cancel event, so the key
+  // press is prevented too.
   dialog.addEventListener('cancel', event => state.isBusy && event.preventDefault());
   dialog.addEventListener('keydown', event => event.key === 'Escape' && state.isBusy && event.preventDefault());
-  // It asks about the page that it was opened on. What has been sent is still told of.
+  // Close on navigation, because the dialog belongs to its page. A busy dialog stays open to report the result.
   const leave = () => state.isBusy || dialog.close();
   addEventListener('hashchange', leave);
   draw({});

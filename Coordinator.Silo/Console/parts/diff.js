@@ -1,4 +1,4 @@
-// The differences between two texts.
+// Renders the differences between two texts.
 
 import { diffLines } from '../lib/diff.js';
 import { h } from '../lib/dom.js';
@@ -6,8 +6,8 @@ import { h } from '../lib/dom.js';
 const NAMES = { '+': 'added', '-': 'removed', '…': 'left-out', ' ': 'same' };
 
 export function diff(before, after) {
-  if (before === null || after === null) return h('p', { class: 'quiet' }, 'One of them is no text.');
-  if (before === after) return h('p', { class: 'quiet' }, 'The same text.');
+  if (before === null || after === null) return h('p', { class: 'quiet' }, 'Binary values cannot be compared.');
+  if (before === after) return h('p', { class: 'quiet' }, 'No differences.');
   return h(
     'pre',
     { class: 'diff', tabindex: 0, 'aria-label': 'Differences' },

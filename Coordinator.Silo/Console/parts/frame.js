@@ -1,4 +1,4 @@
-// What surrounds every view: the way to the others, the search, whether the page is live, and who is looking.
+// The frame around every view: navigation, search, connection status and the caller's identity.
 
 import { h } from '../lib/dom.js';
 import { duration } from '../lib/format.js';
@@ -12,14 +12,14 @@ const SECTIONS = [
   ['sessions', 'Sessions'],
   ['jobs', 'Jobs'],
   ['config', 'Configuration'],
-  ['releases', 'Releases'],
+  ['releases', 'Rollouts'],
   ['log', 'Log'],
 ];
 
 export function frame({ live, section }, ...contents) {
   const here = { key: 'config', group: '' }[section] ?? section;
   return [
-    h('a', { class: 'skip', href: '#main', onClick: skip }, 'Skip to the contents'),
+    h('a', { class: 'skip', href: '#main', onClick: skip }, 'Skip to content'),
     h(
       'header',
       { class: 'top' },
@@ -57,11 +57,11 @@ function status(live) {
   const [tone, text] = live.lostAt
     ? ['bad', `Not live for ${duration(Math.max(1, Math.round((Date.now() - live.lostAt) / 1000)))}`]
     : live.isWithoutQuorum
-      ? ['warn', 'No quorum: as this silo last knew it']
+      ? ['warn', 'No quorum: data may be stale']
       : live.isLoading
         ? ['plain', 'Connecting']
         : live.isOnce
-          ? ['plain', 'Read once']
+          ? ['plain', 'Not auto-refreshed']
           : ['good', 'Live'];
   return h('span', { class: `live ${tone}`, role: 'status' }, text);
 }

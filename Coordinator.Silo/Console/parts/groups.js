@@ -1,46 +1,49 @@
-// Several groups: what no name places is asked of each of them.
+// Support for multiple groups. A query whose name does not determine a group goes to each group.
 
 import { h } from '../lib/dom.js';
 import { readStatus } from '../lib/silos.js';
 
-/** More are not asked one by one every few seconds: then one has to be chosen. */
+/** The maximum number of groups that a page polls individually. With more groups, the user must select one. */
 const ASKED_MAX = 32;
 
 let known = 0;
 
-/** How many the cluster has: chosen when it was founded, for good. */
+/** Returns the number of groups, which is fixed when the cluster is bootstrapped. */
 export async function loadGroups(signal) {
   if (known === 0) known = (await readStatus(signal)).groups.length;
   return known;
 }
 
-/** How often a page reads that asks all groups. Any question wakes those that rest: of many it asks seldom. */
+/**
+ * Returns the polling interval of a page that queries all groups. Every query wakes idle groups, so a cluster with many
+ * groups is polled less often.
+ */
 export const everyMsOf = (groups, usual) => (groups <= ASKED_MAX ? usual : 30000);
 
-/** The values of the parameter `group` that have to be asked; with a single group it has none. */
+/** Returns the values of the `group` parameter to query. With a single group, the parameter is omitted. */
 export const groupsToAsk = (groups, chosen) =>
   groups === 1 ? [undefined] : chosen ? [chosen] : groups <= ASKED_MAX ? [...Array(groups).keys()] : [0];
 
 /**
- * How many sessions a group of /v1/status has; null: the silo that was asked has no peer of it, and can't tell. No group that it has a
- * peer of is at revision 0.
+ * Returns the session count of a group from /v1/status, or null if the queried server hosts no peer of the group. A
+ * group with a local peer is never at revision 0.
  */
 export const sessionsOf = group => (group.revision === 0 && group.sessions === 0 ? null : group.sessions);
 
 /**
- * The groups of /v1/status in which somebody may have a session; null: they are too many to be asked one by one. Those that are left
- * out may rest, and any question would wake them.
+ * Returns the groups from /v1/status that may have sessions, or null if there are too many to query individually. The
+ * omitted groups may be idle, and a query would wake them.
  */
 export function groupsInUse(groups) {
   const inUse = groups.filter(group => sessionsOf(group) !== 0 || !isSettled(group)).map(({ group }) => group);
   return inUse.length <= ASKED_MAX ? inUse : null;
 }
 
-/** Otherwise what the silo's own peer says may be old. */
+/** Whether all peers are running and caught up. Otherwise, the local peer's session count may be stale. */
 const isSettled = ({ peers, commitIndex }) =>
   peers.every(({ state, appliedIndex }) => ['leader', 'follower', 'learner'].includes(state) && appliedIndex >= commitIndex);
 
-/** @param chosen '' for all of them, or for the first if there are too many */
+/** @param chosen the selected group; '' means all groups, or the first group if there are too many */
 export const groupPicker = (groups, chosen, onChoose, hint = groups <= ASKED_MAX ? 'all' : '0') =>
   groups > 1 &&
   h(
@@ -58,6 +61,6 @@ export const groupPicker = (groups, chosen, onChoose, hint = groups <= ASKED_MAX
         placeholder: hint,
         onChange: event => onChoose(event.target.value),
       }),
-      `of 0 to ${groups - 1}`,
+      `(0 to ${groups - 1})`,
     ),
   );

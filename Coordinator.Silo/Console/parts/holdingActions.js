@@ -1,4 +1,4 @@
-// Asks a holder to let go, takes a holding from him, or hands an election over.
+// Dialogs that request a release, force a release or hand over the leadership of an election.
 
 import { h } from '../lib/dom.js';
 import { collectionOf, pathOf, send } from '../lib/api.js';
@@ -6,7 +6,10 @@ import { duration, plural } from '../lib/format.js';
 import { ask } from './dialog.js';
 import { holderOf, index, joined, label, note, sessionLink } from './words.js';
 
-/** Who was granted it together has it with the same token, by which it is asked for and taken. */
+/**
+ * Describes the affected holders. Holders that were granted together share a token, and the action applies to all of
+ * them.
+ */
 function holding(resource, { token, heldSeconds }, whatAllDo) {
   const holders = resource.holders.filter(one => one.token === token);
   return [
@@ -28,51 +31,51 @@ function holding(resource, { token, heldSeconds }, whatAllDo) {
       index(token),
       '.',
     ),
-    holders.length > 1 && note('warn', `All of them ${whatAllDo}: they were granted it together, with one token.`),
+    holders.length > 1 && note('warn', `These holders were granted together and share one token. All of them ${whatAllDo}.`),
   ];
 }
 
 export const requestRelease = (resource, holder) =>
   ask({
-    title: 'Ask to let go?',
+    title: 'Request a release?',
     body: [
-      holding(resource, holder, 'are asked'),
+      holding(resource, holder, 'receive the request'),
       h(
         'p',
         null,
         holder.leaseId
-          ? 'Nobody is told, as a lease has no session; whoever looks at the lease sees your reason.'
-          : 'The program that holds it is told your reason, and may let go when it has finished. Nothing is taken from it.',
+          ? 'A lease has no session, so the holder is not notified. Your reason is shown with the lease.'
+          : 'The holder receives your reason and can release the resource when it is ready. The release is not forced.',
       ),
     ],
     fields: [{ name: 'reason', title: 'Reason', required: true }],
-    confirm: 'Ask',
+    confirm: 'Request release',
     run: ({ reason }) =>
       send('POST', `${pathOf(collectionOf(resource.kind), resource.name)}/request-release`, { token: holder.token, reason }),
   });
 
 export const forceRelease = (resource, holder) =>
   ask({
-    title: `Take the ${resource.kind} away?`,
+    title: `Force the release of this ${resource.kind}?`,
     body: [
-      holding(resource, holder, 'lose it'),
+      holding(resource, holder, 'lose the resource'),
       h(
         'ul',
         null,
-        h('li', null, h('b', null, 'It is lost at once'), ', and everything that is done under it after that is without protection.'),
+        h('li', null, h('b', null, 'The holder loses the resource immediately.'), ' Any work that it continues is unprotected.'),
         h('li', null, nextInLine(resource)),
         h(
           'li',
           null,
-          h('b', null, 'No program is stopped.'),
-          ' What checks the fencing token refuses such writes as soon as it has seen a later one than ',
+          h('b', null, "The holder's process is not stopped."),
+          ' A system that checks fencing tokens rejects its writes after seeing a token higher than ',
           index(holder.token),
-          '. What does not check it can be written to by old and new holders at the same time.',
+          '. Other systems can receive writes from the old and the new holder at the same time.',
         ),
       ),
     ],
-    fields: [{ name: 'reason', title: 'Reason', required: true, hint: 'It is kept in the list of forced releases.' }],
-    confirm: 'Take it away',
+    fields: [{ name: 'reason', title: 'Reason', required: true, hint: 'Recorded in the log of forced releases.' }],
+    confirm: 'Force release',
     tone: 'danger',
     run: ({ reason }) =>
       send('POST', `${pathOf(collectionOf(resource.kind), resource.name)}/force-release`, { token: holder.token, reason }),
@@ -81,21 +84,22 @@ export const forceRelease = (resource, holder) =>
 export const handOver = (election, candidate) => {
   const [leader] = election.holders;
   return ask({
-    title: 'Let this candidate lead?',
+    title: 'Make this candidate the leader?',
     body: [
       h(
         'p',
         null,
         sessionLink(candidate.sessionId, candidate.sessionMetadata),
-        ' leads ',
+        ' becomes the leader of ',
         h('b', { class: 'name' }, election.name),
-        ' at once, whatever its place in line.',
+        ' immediately, regardless of its position in the queue.',
       ),
       h(
         'p',
         null,
         holderOf(leader),
-        ' loses the leadership. Its program is told, and not stopped: what checks the fencing token refuses it as soon as it has seen a later one than ',
+        ' loses the leadership. Its process is notified but not stopped.',
+        ' A system that checks fencing tokens rejects its writes after seeing a token higher than ',
         index(leader.token),
         '.',
       ),
@@ -113,7 +117,7 @@ export const handOver = (election, candidate) => {
 
 function nextInLine(resource) {
   const [first, ...others] = resource.waiters ?? [];
-  if (!first) return 'Nobody waits for it.';
+  if (!first) return 'There are no waiters.';
   const who = first.sessionMetadata || first.label || `session ${first.sessionId}`;
-  return [h('b', null, who), ' is next in line', others.length > 0 && `, before ${plural(others.length, 'other')}`, '.'];
+  return [h('b', null, who), ' is next in the queue', others.length > 0 && `, ahead of ${plural(others.length, 'other')}`, '.'];
 }

@@ -6,21 +6,21 @@ import { may } from '../lib/rights.js';
 import { ask } from './dialog.js';
 import { button, lacks } from './words.js';
 
-/** @param isWhole also what can't be done to this job now, with the reason */
+/** @param isWhole whether to also show actions that are currently unavailable, disabled and with the reason */
 export function jobActions(job, refresh, isWhole = false) {
   const hold = lacks(may('hold', 'lock', job.name), 'hold');
   const force = lacks(may('force', 'lock', job.name), 'force');
   const inUse = job.run
-    ? 'It is running.'
+    ? 'The job is running.'
     : job.instanceCount > 0
-      ? 'Instances have it in their code, and would put it again: take it out there.'
+      ? 'Running instances would register the job again. Remove it from their code first.'
       : null;
   const change = verb => send('POST', `${pathOf('jobs', job.name)}/${verb}`).finally(refresh);
   return h(
     'div',
     { class: 'actions' },
     button('Run now…', () => runNow(job, change), {
-      lacks: hold ?? (job.once ? 'A crontab runs it: "coordctl job run" with --now does that on its machine.' : null),
+      lacks: hold ?? (job.once ? 'A crontab starts this job. Use "coordctl job run" with --now on that machine.' : null),
     }),
     job.paused
       ? button('Resume…', () => resume(job, change), { lacks: force })
@@ -33,16 +33,16 @@ const named = job => h('b', { class: 'name' }, job.name);
 
 const runNow = (job, change) =>
   ask({
-    title: 'Run it now?',
+    title: 'Run this job now?',
     body: h(
       'p',
       null,
       named(job),
-      job.run ? ' runs once more when the present run has ended' : ' runs once, as soon as an instance can start it',
-      ', beside its schedule.',
-      job.paused && ' It stays paused.',
+      job.run ? ' runs once more after the current run ends' : ' runs once, as soon as an instance can start it',
+      ', in addition to its schedule.',
+      job.paused && ' The job stays paused.',
     ),
-    confirm: 'Run it',
+    confirm: 'Run job',
     run: () => change('run-now'),
   });
 
@@ -54,26 +54,26 @@ const pause = (job, change) =>
       null,
       'No run of ',
       named(job),
-      ' is started until somebody resumes it, and what is due meanwhile is not made up for.',
-      job.run && ' The present run goes on.',
+      ' starts until the job is resumed. Runs that are due during the pause are skipped.',
+      job.run && ' The current run continues.',
     ),
-    confirm: 'Pause it',
+    confirm: 'Pause job',
     run: () => change('pause'),
   });
 
 const resume = (job, change) =>
   ask({
     title: 'Resume this job?',
-    body: h('p', null, named(job), ' runs by its schedule again, from its next time on.'),
-    confirm: 'Resume it',
+    body: h('p', null, named(job), ' runs on its schedule again, starting with the next occurrence.'),
+    confirm: 'Resume job',
     run: () => change('resume'),
   });
 
 const remove = (job, refresh) =>
   ask({
     title: 'Remove this job?',
-    body: h('p', null, named(job), ' is forgotten, with all that is known of its runs. Whoever schedules it again begins anew.'),
-    confirm: 'Remove it',
+    body: h('p', null, named(job), ' and its run history are deleted. If it is scheduled again, it starts as a new job.'),
+    confirm: 'Remove job',
     tone: 'danger',
     run: () => send('DELETE', pathOf('jobs', job.name)).finally(refresh),
   });

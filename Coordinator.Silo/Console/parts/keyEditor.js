@@ -1,4 +1,5 @@
-// Edits the value of a key. It is stored only over the version that was read: when somebody else was quicker, both are shown.
+// Edits the value of a key. A save succeeds only if the key is unchanged since it was read. After a conflict, the
+// editor shows both values.
 
 import { h } from '../lib/dom.js';
 import { dropDraft, keepDraft } from '../lib/drafts.js';
@@ -8,11 +9,11 @@ import { diff } from './diff.js';
 import { button, note } from './words.js';
 
 /**
- * @param entry what was read; null: a new key
- * @param text what to begin with
- * @param draft what was typed before, on a page that was left since
- * @param onChange called when it has to be drawn again
- * @param onEnd called when it was stored or given up
+ * @param entry the loaded key, or null for a new key
+ * @param text the initial text
+ * @param draft unsaved input from an earlier visit to the page
+ * @param onChange called when the editor must be redrawn
+ * @param onEnd called after the value is saved or the edit is canceled
  */
 export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
   const first = text ?? entry?.text ?? '';
@@ -24,7 +25,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     theirs: undefined,
     error: null,
     isBusy: false,
-    /** Why it was not sent: { at, problem }. */
+    /** The JSON error that prevented the save, as { at, problem }. */
     mistake: null,
     ...draft,
   };
@@ -32,7 +33,10 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     Object.assign(state, changes);
     onChange();
   };
-  /** As `set`, for what would be lost with the page. A secret value is on the page alone, and a new one may be secret. */
+  /**
+   * Like `set`, but also stores a draft. Secret values are never stored as drafts, nor are new keys, which may be
+   * secret.
+   */
   const type = changes => {
     set(changes);
     const { text, lineEnd, contentType, over } = state;
@@ -44,7 +48,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     onEnd();
   };
 
-  /** @param asIs even if it begins as JSON and is none */
+  /** @param asIs whether to save text that starts like JSON but is not valid JSON */
   async function save(asIs = false) {
     if (state.isBusy) return;
     const mistake = asIs ? null : mistakeIn(state);
@@ -57,13 +61,13 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     } catch (error) {
       if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message });
       const theirs = await loadKey(key).catch(() => undefined);
-      set({ isBusy: false, theirs, error: theirs === undefined ? "It was changed meanwhile, and can't be read now." : null });
+      set({ isBusy: false, theirs, error: theirs === undefined ? 'The key has changed, and its new value could not be read.' : null });
     }
   }
 
   function showPlace(at) {
     const area = document.querySelector('.editor textarea');
-    // To the browser each end of a line is one character.
+    // A text area counts each line ending as one character.
     const place = state.text.slice(0, at).replaceAll('\r\n', '\n').length;
     area.focus();
     area.setSelectionRange(place, Math.min(area.value.length, place + 1));
@@ -72,7 +76,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
   const accept = () => type({ over: state.theirs, theirs: undefined });
 
   return {
-    /** What would be replaced; null: nothing. */
+    /** The version that a save would replace, or null for a new key. */
     get over() {
       return state.over;
     },
@@ -107,16 +111,16 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
           'Content type',
           h('input', { value: state.contentType, required: true, onInput: event => type({ contentType: event.target.value }) }),
         ),
-        state.over?.session && note('warn', 'This key is deleted with its session. What you save stays when the session ends.'),
+        state.over?.session && note('warn', 'This key is bound to a session. Saving removes the binding, so the key outlives the session.'),
         !state.mistake && mistakeIn(state) && note('warn', 'This is not valid JSON. ', mistakeIn(state).problem),
         state.mistake &&
           note(
             'bad',
-            h('b', null, 'Nothing was stored. '),
+            h('b', null, 'The value was not saved. '),
             state.mistake.problem,
             isSaidToBeJson(state)
-              ? ' Applications could not use this value.'
-              : [' It begins as JSON, so applications would take it for that. ', button('It is no JSON: store it', () => save(true))],
+              ? ' Applications could not parse this value.'
+              : [' The value starts like JSON, so applications would parse it as JSON. ', button('Save anyway', () => save(true))],
           ),
         state.error && note('bad', state.error),
         state.theirs !== undefined &&
@@ -127,18 +131,18 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
               'h3',
               null,
               state.theirs
-                ? `Somebody else has stored version ${state.theirs.version} meanwhile`
-                : 'Somebody else has deleted it meanwhile',
+                ? `Another user saved version ${state.theirs.version} while you were editing`
+                : 'Another user deleted the key while you were editing',
             ),
-            state.theirs && h('p', null, 'Nothing was overwritten. From theirs to yours:'),
+            state.theirs && h('p', null, 'Nothing was overwritten. Changes from their value to yours:'),
             state.theirs && diff(state.theirs.text, state.text),
             h(
               'div',
               { class: 'actions' },
-              button('Go on with mine', accept),
+              button('Keep my value', accept),
               state.theirs &&
                 state.theirs.text !== null &&
-                button('Take theirs', () =>
+                button('Use their value', () =>
                   type({
                     text: state.theirs.text,
                     lineEnd: lineEndOf(state.theirs.text),
@@ -158,16 +162,22 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
             state.over ? `Save over version ${state.over.version}` : 'Create',
           ),
           button('Cancel', end),
-          h('small', null, 'Ctrl+Enter saves'),
+          h('small', null, 'Press Ctrl+Enter to save'),
         ),
       ),
   };
 }
 
-/** A text area gives back '\n' alone: what has '\r\n' everywhere keeps it. */
+/**
+ * Returns the line ending to save with. A text area returns only '\n', but a value that uses '\r\n' throughout keeps
+ * it.
+ */
 const lineEndOf = text => (text.includes('\r\n') && !/[\r\n]/.test(text.replaceAll('\r\n', '')) ? '\r\n' : '\n');
 
 const isSaidToBeJson = ({ contentType }) => /[/+]json\b/i.test(contentType);
 
-/** Of what is said to be JSON, or begins as an object or a list: that is how applications read it. Null: nothing is wrong. */
+/**
+ * Returns the JSON error in a value, or null. Applications parse a value as JSON if it has a JSON content type or
+ * starts with an object or array, so only those values are checked.
+ */
 const mistakeIn = state => (isSaidToBeJson(state) || beginsAsJson(state.text) ? jsonProblem(state.text) : null);

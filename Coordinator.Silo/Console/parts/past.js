@@ -1,4 +1,4 @@
-// Who held what, from when until when.
+// The table of previous holders.
 
 import { h } from '../lib/dom.js';
 import { duration } from '../lib/format.js';
@@ -8,21 +8,21 @@ import { index, kindTag, label, resourceLink, when } from './words.js';
 const ENDS = {
   held: 'still held',
   released: 'released',
-  sessionClosed: 'its session was closed',
-  sessionExpired: 'its session expired',
-  maxHold: 'its time was over',
+  sessionClosed: 'session closed',
+  sessionExpired: 'session expired',
+  maxHold: 'maximum hold time reached',
   leaseExpired: 'expired',
-  revoked: 'the right to it was taken away',
+  revoked: 'permission revoked',
   handedOver: 'handed over',
-  upgraded: 'held exclusively from then on',
-  restored: 'the cluster was restored',
+  upgraded: 'upgraded to exclusive',
+  restored: 'cluster restored',
 };
 
-/** @param isOfOne all are of one name, which needs not be said */
+/** @param isOfOne whether all items belong to one resource, in which case the resource column is omitted */
 export const pastHoldings = (items, isOfOne, empty) =>
   table(
-    'Who held it',
-    [...(isOfOne ? [] : ['What']), 'Held by', 'From', 'To', '#For', 'Ended', '#Token'],
+    'Previous holders',
+    [...(isOfOne ? [] : ['Resource']), 'Held by', 'From', 'To', '#Duration', 'End reason', '#Token'],
     items.map(item => ({
       key: `${item.group} ${item.number ?? `now ${item.token} ${item.sessionId}`}`,
       cells: [
@@ -31,7 +31,7 @@ export const pastHoldings = (items, isOfOne, empty) =>
         when(item.from),
         when(item.to),
         spanOf(item),
-        item.end === 'forced' ? `taken by ${item.endedBy || 'somebody without a name'}` : ENDS[item.end],
+        item.end === 'forced' ? `force-released by ${item.endedBy || 'an anonymous caller'}` : ENDS[item.end],
         index(item.token),
       ],
     })),
@@ -42,12 +42,12 @@ export const who = ({ sessionMetadata, sessionId, label: words, owner }) =>
   h(
     'span',
     { class: 'who' },
-    sessionMetadata || owner || (sessionId ? 'a session' : 'an owner without a name'),
+    sessionMetadata || owner || (sessionId ? 'unnamed session' : 'unnamed owner'),
     words && [' ', label(words)],
     sessionId && h('small', null, ' session ', index(sessionId)),
   );
 
-/** A clock that was set back makes no time. */
+/** Returns the formatted duration, or '' if it is negative because a clock was set back. */
 function spanOf({ from, to }) {
   const seconds = (new Date(to ?? Date.now()) - new Date(from)) / 1000;
   return from && seconds >= 0 ? duration(seconds) : '';

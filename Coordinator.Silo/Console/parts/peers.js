@@ -1,13 +1,13 @@
-// The peers of a group, and in a word how the group is.
+// The peers of a group and a summary of the group's health.
 
 import { h } from '../lib/dom.js';
 import { moment, number, plural } from '../lib/format.js';
 import { table } from './table.js';
 
-/** Entries that a follower may be behind without anybody noticing: they are on their way. */
+/** A lag below this number of entries is normal for replication in progress and is not shown. */
 const LAG_MIN = 100;
 
-/** @returns 'bad': it does not serve; 'warn': one more failure and it does not; 'good' */
+/** @returns 'bad' if the group is unavailable, 'warn' if it is degraded, otherwise 'good' */
 export const toneOf = group =>
   group.leader === null || group.votersCaughtUp * 2 <= group.voters
     ? 'bad'
@@ -15,33 +15,33 @@ export const toneOf = group =>
       ? 'warn'
       : 'good';
 
-/** After a restore. */
-export const heldBack = until => `Nobody gets a lock until ${moment(until)}, since the cluster was restored.`;
+/** Describes the grace period after a restore. */
+export const heldBack = until => `The cluster was restored, so no locks are granted until ${moment(until)}.`;
 
 export function verdictOf(group) {
   const peers = `${group.votersCaughtUp} of ${plural(group.voters, 'voter')} ${group.voters === 1 ? 'has' : 'have'} caught up`;
-  if (group.leader === null) return `No peer leads: requests wait or are refused. ${peers}.`;
+  if (group.leader === null) return `No leader: requests wait or are rejected. ${peers}.`;
   if (group.grantsHeldBackUntil) return `${heldBack(group.grantsHeldBackUntil)} ${peers}.`;
-  if (group.voters === 1) return 'It has a single peer: if that fails, it stands still until the peer is back.';
-  if (group.failuresTolerated === 0) return `One more failure, and it stands still: ${peers}.`;
-  return `All is well: ${spareOf(group)}`;
+  if (group.voters === 1) return 'The group has a single peer. If that peer fails, the group is unavailable until it recovers.';
+  if (group.failuresTolerated === 0) return `One more failure makes the group unavailable: ${peers}.`;
+  return `Healthy. ${spareOf(group)}`;
 }
 
-/** What a group that is well can still lose. */
+/** Describes how many failures a healthy group tolerates. */
 export const spareOf = group =>
-  `${plural(group.failuresTolerated, 'more peer')} may fail. ${group.votersCaughtUp} of ${plural(group.voters, 'voter')} have caught up.`;
+  `The group tolerates ${plural(group.failuresTolerated, 'peer failure')}. ${group.votersCaughtUp} of ${plural(group.voters, 'voter')} have caught up.`;
 
 export const peersTable = (group, actionsOf) =>
   table(
     `Peers of group ${group.group}`,
-    ['Peer', 'State', 'Where', '#Behind', ...(actionsOf ? [''] : [])],
+    ['Peer', 'State', 'Location', '#Lag', ...(actionsOf ? [''] : [])],
     group.peers.map(peer => ({
       key: peer.peer,
       cells: [
         h('span', null, `Peer ${peer.peer}`),
         [
           h('span', { class: `state ${stateTone(peer)}` }, peer.state),
-          peer.role === 'learner' && ' learns',
+          peer.role === 'learner' && ' (non-voting)',
           peer.detail && h('small', { class: 'detail' }, peer.detail),
         ],
         [peer.silo && h('span', { class: 'who' }, peer.silo), peer.database && h('small', null, ` ${peer.database}`)],
@@ -49,7 +49,7 @@ export const peersTable = (group, actionsOf) =>
         ...(actionsOf ? [h('span', { class: 'actions' }, actionsOf(peer))] : []),
       ],
     })),
-    'No peer is known here.',
+    'This server knows of no peers.',
   );
 
 const stateTone = ({ state }) =>
@@ -64,5 +64,5 @@ const stateTone = ({ state }) =>
 function lagOf(group, peer) {
   if (['unknown', 'stopped', 'lost'].includes(peer.state)) return '–';
   const lag = Math.max(0, group.commitIndex - peer.appliedIndex);
-  return lag < LAG_MIN ? h('span', { class: 'quiet' }, 'no') : h('b', { class: 'late' }, `${number(lag)} entries`);
+  return lag < LAG_MIN ? h('span', { class: 'quiet' }, 'none') : h('b', { class: 'late' }, `${number(lag)} entries`);
 }

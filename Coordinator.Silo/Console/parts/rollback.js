@@ -1,4 +1,4 @@
-// Makes the keys of a prefix what they were at a revision, after showing what that changes.
+// Rolls back the keys under a prefix to an earlier revision, after a preview of the changes.
 
 import { get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -7,7 +7,7 @@ import { ask } from './dialog.js';
 import { diff } from './diff.js';
 import { index, note, when } from './words.js';
 
-/** Of each listing. More would take the page too long. */
+/** The maximum number of pages to read for each listing. Reading more would take too long. */
 const PAGES_MAX = 10;
 
 const HOUR_MS = 3600000;
@@ -22,19 +22,19 @@ export async function rollBack(prefix) {
     body: h(
       'p',
       null,
-      'All keys that begin with ',
-      h('b', { class: 'name' }, prefix || 'anything'),
-      ' become what they were at a revision, or at a time. You see first what that changes.',
+      'All keys ',
+      prefix && ['that start with ', h('b', { class: 'name' }, prefix), ' '],
+      'are restored to their values at a revision or time. You can review the changes first.',
     ),
     fields: [
       {
         name: 'revision',
         title: 'Revision or time',
         required: true,
-        hint: `A key's page lists the revisions that have changed it. A time is yours, such as 14:00 or ${moment(Date.now() - HOUR_MS).slice(0, 16)}.`,
+        hint: `The page of a key lists its revisions. Times are local, such as 14:00 or ${moment(Date.now() - HOUR_MS).slice(0, 16)}.`,
       },
     ],
-    confirm: 'Show what it changes',
+    confirm: 'Preview changes',
     run: async values => {
       [revision, at] = await revisionOf(values.revision, prefix);
       ({ changes, end } = await compare(prefix, revision));
@@ -56,28 +56,29 @@ export async function rollBack(prefix) {
 }
 
 /**
- * The same for two comparisons that would change the same.
- * @param isAgain whether it was asked before: then the same keys will do, as some may be written all the time
+ * Returns a signature that is equal for two comparisons with the same changes.
+ * @param isAgain whether this is a repeated confirmation, which compares only key names because some keys may change
+ * constantly
  */
 const signOf = ({ changes, end }, isAgain) => JSON.stringify([end, changes.map(({ key, now }) => [key, isAgain || now?.modifyRevision])]);
 
-/** @param isOld whether it was asked before, and the keys have changed since */
+/** @param isOld whether the keys have changed since an earlier confirmation */
 function confirm(prefix, { changes, end, isOld, at, revision }, run) {
   const isNothing = changes.length === 0 && !end;
   return ask({
     title: isNothing ? 'Nothing to roll back' : `Roll back ${end ? prefix || 'all keys' : plural(changes.length, 'key')}?`,
     body: isNothing
-      ? h('p', null, 'The keys are what they were then.')
+      ? h('p', null, 'The keys already have the values of that revision.')
       : [
-          at && h('p', null, 'To what was in force at ', when(at), ', revision ', index(revision), '.'),
-          isOld && note('warn', 'The keys have changed since you looked. This is what it changes now.'),
-          h('p', null, 'Done as one new revision, which can be rolled back too. Keys that are bound to a session stay as they are.'),
+          at && h('p', null, 'Restores the values as of ', when(at), ', revision ', index(revision), '.'),
+          isOld && note('warn', 'The keys have changed since the preview. Review the updated changes.'),
+          h('p', null, 'The rollback is one new revision, which you can also roll back. Keys bound to a session do not change.'),
           end &&
             note(
               'warn',
               'Only the keys up to ',
               h('b', { class: 'name' }, end),
-              ` were compared: ${changes.length === 0 ? 'none' : number(changes.length)} of them would change. The roll-back is of all.`,
+              ` were compared: ${changes.length === 0 ? 'none' : number(changes.length)} of them would change. The rollback applies to all keys.`,
             ),
           h(
             'div',
@@ -89,31 +90,37 @@ function confirm(prefix, { changes, end, isOld, at, revision }, run) {
                     'details',
                     { key },
                     h('summary', null, name, ' changes'),
-                    now.secret ? h('p', { class: 'quiet' }, 'A secret value.') : diff(now.value ?? null, then.value ?? null),
+                    now.secret ? h('p', { class: 'quiet' }, 'Secret value.') : diff(now.value ?? null, then.value ?? null),
                   )
-                : h('p', { key }, name, then ? ' comes back' : ' is deleted');
+                : h('p', { key }, name, then ? ' is restored' : ' is deleted');
             }),
           ),
         ],
-    confirm: isNothing ? 'Good' : 'Roll back',
+    confirm: isNothing ? 'Close' : 'Roll back',
     tone: isNothing ? 'main' : 'danger',
     run: isNothing ? () => null : run,
   });
 }
 
-/** Of digits it is a revision; anything else is a time, and the cluster knows what was in force then. */
+/**
+ * Resolves the input to [revision, time]. A number is a revision. Other text is a time, which the cluster maps to a
+ * revision.
+ */
 async function revisionOf(text, prefix) {
   if (/^[\d\s.,]+$/.test(text)) return [Number(text.replace(/\D/g, '')), null];
   const at = readMoment(text);
-  if (!at) throw new Error(`“${text}” is no revision, and no time that has been: write 14:00, or ${moment(Date.now() - HOUR_MS).slice(0, 16)}.`);
+  if (!at)
+    throw new Error(`“${text}” is not a revision or a past time. Enter a time such as 14:00 or ${moment(Date.now() - HOUR_MS).slice(0, 16)}.`);
   const response = await get('v1/config', { prefix, at: at.toISOString(), limit: 1, values: false });
   return [Number(response.headers.get('X-Coordinator-At-Revision')), at.toISOString()];
 }
 
-/** `end`: the last key that was compared, if there are more. */
+/**
+ * Compares the current keys with those at a revision. If the comparison is truncated, `end` is the last compared key.
+ */
 async function compare(prefix, revision) {
   const [now, then] = await Promise.all([list(prefix), list(prefix, revision)]);
-  // Past the end of the shorter listing a key may be missing only there.
+  // Stop at the end of the shorter listing. A later key would look missing only because that listing is truncated.
   const [end] = [now, then]
     .filter(({ more }) => more)
     .map(({ entries }) => [...entries.keys()].at(-1))
@@ -122,14 +129,14 @@ async function compare(prefix, revision) {
     .filter(key => !end || key <= end)
     .sort()
     .map(key => ({ key, now: now.entries.get(key), then: then.entries.get(key) }))
-    // What is bound to a session is left alone, and what was then does not come back.
+    // A rollback does not change keys that are bound to a session now, and does not restore keys that were bound then.
     .filter(change => !change.now?.sessionId)
     .map(change => (change.then?.sessionId ? { ...change, then: undefined } : change))
     .filter(change => !isSame(change.now, change.then));
   return { changes, end };
 }
 
-/** All pages are of one revision. */
+/** Lists the keys under a prefix. All pages are read at the same revision. */
 async function list(prefix, revision) {
   const entries = new Map();
   let page = { more: true };
@@ -142,7 +149,7 @@ async function list(prefix, revision) {
   return { entries, more: page.more };
 }
 
-/** A secret value is not in a listing. */
+/** Listings omit secret values, so secrets are equal only if their revisions are equal. */
 const isSame = (now, then) =>
   now?.modifyRevision === then?.modifyRevision ||
   (now && then && !now.secret && now.contentType === then.contentType && now.value === then.value && now.valueBase64 === then.valueBase64);

@@ -1,9 +1,9 @@
-// Runs of a job: how each ended in words, and the last ones as a small picture.
+// Renders the outcome of a job run and a small chart of recent runs.
 
 import { h } from '../lib/dom.js';
 import { duration, moment, plural } from '../lib/format.js';
 
-/** What is said of it, and the sign above its bar: colours alone don't tell everybody. */
+/** The label of each outcome and the symbol above its bar, so that the chart does not rely on color alone. */
 const OUTCOMES = {
   succeeded: { tone: 'good', text: 'succeeded' },
   failed: { tone: 'bad', text: 'failed', sign: 'M1 1L5 5M5 1L1 5' },
@@ -26,7 +26,7 @@ export function runsPicture({ runs, run }) {
   if (runs.length === 0 && !run) return null;
   const shown = [...runs].slice(0, SHOWN - (run ? 1 : 0)).reverse();
   const longest = Math.max(run?.runningSeconds ?? 0, ...shown.map(past => past.tookSeconds));
-  // Of the root: beside one run of an hour those of minutes are still to be seen.
+  // A square-root scale keeps runs of a few minutes visible next to a run of an hour.
   const heightOf = seconds => BAR_MIN + Math.sqrt(longest > 0 ? seconds / longest : 0) * (HEIGHT - SIGN_HEIGHT - BAR_MIN - 1);
   const begin = WIDTH - 2 - (shown.length + (run ? 1 : 0)) * STEP;
   const bar = (i, tone, seconds, title, sign) =>
@@ -59,5 +59,5 @@ function summary(shown, run) {
     .map(([name, { text }]) => [shown.filter(past => past.outcome === name).length, text])
     .filter(([count]) => count > 0)
     .map(([count, text]) => `${count} ${text}`);
-  return `The last ${plural(shown.length, 'run')}: ${[...counts, run && 'one is going on'].filter(Boolean).join(', ')}`;
+  return `Last ${plural(shown.length, 'run')}: ${[...counts, run && '1 running'].filter(Boolean).join(', ')}`;
 }

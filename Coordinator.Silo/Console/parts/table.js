@@ -1,10 +1,10 @@
-// Tables. On a narrow screen each row becomes a card, with the columns' titles beside the values.
+// Renders tables. On a narrow screen, each row becomes a card that shows the column titles next to the values.
 
 import { h } from '../lib/dom.js';
 
 /**
- * @param columns titles; with a '#' before it the column is of numbers
- * @param rows { key, cells, class }; the first cell names the row
+ * @param columns the column titles; a leading '#' marks a numeric column
+ * @param rows { key, cells, class }; the first cell is the row header
  */
 export function table(caption, columns, rows, empty) {
   if (rows.length === 0) return h('p', { class: 'empty' }, empty);
@@ -41,7 +41,7 @@ export function table(caption, columns, rows, empty) {
   );
 }
 
-/** Below a table that has further pages. */
+/** The button below a table that has more pages. */
 export const showMore = onClick => h('button', { type: 'button', onClick }, 'Show more');
 
 const isThere = cell => cell !== undefined && cell !== null && cell !== '' && cell !== false;
@@ -49,7 +49,7 @@ const isThere = cell => cell !== undefined && cell !== null && cell !== '' && ce
 const ROWS = '.table tbody tr';
 const targetIn = row => row?.querySelector('a, button:not(:disabled)');
 
-/** Arrow keys go from row to row; from the page itself to the first one that is in sight. */
+/** Moves the focus between rows with the arrow keys. From the page itself, Down focuses the first visible row. */
 export function moveInTable(event) {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (!step || event.altKey || event.ctrlKey || event.metaKey || event.target.matches('input, textarea, select')) return;
@@ -68,7 +68,7 @@ export function moveInTable(event) {
   }
 }
 
-/** Below the line at the top, which covers what is scrolled away. */
+/** Whether the row is fully visible below the top bar, which covers scrolled content. */
 function isInSight(row) {
   const { top, bottom } = row.getBoundingClientRect();
   return top >= document.querySelector('.top').getBoundingClientRect().bottom && bottom <= innerHeight;

@@ -1,4 +1,4 @@
-// Confirms that all programs are new, after which the release before can't come back.
+// Confirms an upgrade once all servers run the new version. After that, a downgrade is not possible.
 
 import { send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -10,8 +10,8 @@ export const upgradeOffer = ({ level, possible }) =>
   h(
     'div',
     { class: 'actions' },
-    `All programs support feature level ${possible}; the cluster stays on ${level} until you confirm the upgrade.`,
-    button('Confirm it…', () => confirm(level, possible), { lacks: lacks(mayAdminister(), 'administer') }),
+    `All servers support feature level ${possible}. The cluster stays at level ${level} until you confirm the upgrade.`,
+    button('Confirm upgrade…', () => confirm(level, possible), { lacks: lacks(mayAdminister(), 'administer') }),
   );
 
 const confirm = (level, possible) =>
@@ -20,10 +20,10 @@ const confirm = (level, possible) =>
     body: h(
       'ul',
       null,
-      h('li', null, `All groups use what is new since level ${level} from then on. Nobody loses anything.`),
-      h('li', null, h('b', null, 'There is no way back:'), " a silo of the release before can't serve them any more."),
+      h('li', null, `All groups start to use the features added since level ${level}. No locks, sessions or data are lost.`),
+      h('li', null, h('b', null, 'This cannot be undone.'), ' Servers that run the previous version can no longer host the groups.'),
     ),
-    confirm: 'Confirm the upgrade',
+    confirm: 'Confirm upgrade',
     tone: 'danger',
     run: () => send('POST', 'v1/confirm-upgrade', { level: possible }),
   });

@@ -1,4 +1,4 @@
-// The picture of who waits for whom.
+// Renders the wait graph as SVG.
 
 import { h } from '../lib/dom.js';
 import { plural, shorten } from '../lib/format.js';
@@ -10,18 +10,18 @@ const PADDING = 12,
   LINE = 16,
   MARGIN = 14;
 
-/** Texts are as long as the page has room for. */
+/** Maximum label lengths, tried in order until the graph fits the page. */
 const TEXT_MAX = [30, 20, 14];
 
-/** How far below its nodes an edge runs that leads back. */
+/** The distance that a backward edge runs below its nodes. */
 const LOOP = 34;
 
-/** It is shrunk to fit the page, but not further than it can be read. */
+/** The graph shrinks to fit the page, but not below this scale, so that it stays readable. */
 const SCALE_MIN = 0.85;
 
 const measure = document.createElement('canvas').getContext('2d');
 
-/** @param marked the id of the node that the page is about */
+/** @param marked the ID of the node to highlight */
 export function waitGraph(resources, marked) {
   const { nodes, edges } = graphOf(resources);
   if (edges.length === 0) return null;
@@ -33,7 +33,7 @@ export function waitGraph(resources, marked) {
     size = place(nodes, edges);
     if (!isTooWide()) break;
   }
-  // Then its right end is what is seen first.
+  // A graph that is too wide opens scrolled to its right end, so align all components there.
   if (isTooWide()) size.alignRight();
   const byId = new Map(nodes.map(node => [node.id, node]));
   const holds = new Set(edges.filter(edge => edge.isHold).map(edge => edge.to));
@@ -44,7 +44,7 @@ export function waitGraph(resources, marked) {
     height = Math.max(size.height, ...bottoms) + MARGIN * 2;
   return h(
     'div',
-    { class: 'graph', tabindex: 0, role: 'group', 'aria-label': 'Who waits for whom; the tables have the same as text' },
+    { class: 'graph', tabindex: 0, role: 'group', 'aria-label': 'Wait graph. The tables contain the same information as text.' },
     h(
       'svg',
       {
@@ -105,7 +105,7 @@ const isLoop = (from, to) => to.x <= from.x;
 function linesOf(node) {
   if (node.type === 'resource')
     return [node.resource.name, `${node.resource.kind}${node.resource.limit ? ` of ${node.resource.limit}` : ''}`];
-  if (node.type === 'crowd') return [`${plural(node.count, 'other waits', 'others wait')}`];
+  if (node.type === 'crowd') return [`${plural(node.count, 'more waiter')}`];
   return [node.who || node.label || `session ${node.sessionId}`, ...(node.label && node.who ? [node.label] : [])];
 }
 
@@ -129,7 +129,7 @@ function nodeOf(node, { isMarked, isCause }) {
   return target ? h('a', { href: target }, shape) : shape;
 }
 
-/** @param through places between other nodes, in the columns that it crosses */
+/** @param through the waypoints in the columns that the edge crosses */
 function curve(from, through, to) {
   if (!isLoop(from, to)) {
     let x = from.x + from.width,
@@ -143,7 +143,7 @@ function curve(from, through, to) {
     }
     return path;
   }
-  // Back to the left, below both: this closes a cycle.
+  // This edge closes a cycle, so it runs back to the left below both nodes.
   const x1 = from.x + from.width / 2,
     x2 = to.x + to.width / 2,
     low = Math.max(from.y + from.height, to.y + to.height) + LOOP;

@@ -1,4 +1,4 @@
-// The small things that many pages show: names, kinds, holders, indexes, notes.
+// Small elements shared by many pages: names, kinds, holders, indexes and notes.
 
 import { h } from '../lib/dom.js';
 import { moment, shorten } from '../lib/format.js';
@@ -6,11 +6,11 @@ import { link } from '../lib/router.js';
 
 const TAIL = 7;
 
-/** The page that a name leads to has the whole of it. */
+/** Longer names are shortened. The linked page shows the full name. */
 const NAME_MAX = 64;
 const cut = text => (text.length > NAME_MAX ? { title: text } : {});
 
-/** Indexes are long, and begin alike: the end is what tells them apart. */
+/** Renders a log index with its leading digits dimmed, because indexes differ mainly in their last digits. */
 export const index = value => {
   const digits = String(value);
   const same = digits.length > TAIL + 2 ? digits.slice(0, -TAIL) : '';
@@ -22,7 +22,7 @@ export const kindTag = kind => h('span', { class: 'tag' }, kind);
 export const resourceLink = ({ kind, name }) =>
   h('a', { href: link('held', kind, name), class: 'name', ...cut(name) }, shorten(name, NAME_MAX));
 
-/** Who it is by his own words, otherwise by number. */
+/** Links to a session. The link text is the session's metadata, or its ID if it has no metadata. */
 export function sessionLink(id, metadata) {
   return h(
     'a',
@@ -33,15 +33,15 @@ export function sessionLink(id, metadata) {
 
 export const holderOf = holder =>
   holder.leaseId
-    ? h('span', { class: 'who', ...cut(holder.owner ?? '') }, holder.owner ? shorten(holder.owner, NAME_MAX) : 'an owner without a name')
+    ? h('span', { class: 'who', ...cut(holder.owner ?? '') }, holder.owner ? shorten(holder.owner, NAME_MAX) : 'unnamed owner')
     : sessionLink(holder.sessionId, holder.sessionMetadata);
 
 export const label = text => (text ? h('span', { class: 'label', ...cut(text) }, shorten(text, NAME_MAX)) : null);
 
-/** When something was; null or undefined: nobody has noted it. */
+/** Renders a time, or nothing if no time was recorded. */
 export const when = time => time && h('time', { datetime: time }, moment(time));
 
-/** Things in a sentence. */
+/** Inserts a separator between items, for use in a sentence. */
 export const joined = (items, between = ', ') => items.flatMap((item, i) => (i > 0 ? [between, item] : [item]));
 
 /** @param tone 'good', 'warn', 'bad' or 'plain' */
@@ -56,7 +56,7 @@ export const facts = pairs =>
       .map(([name, value]) => h('div', { key: name }, h('dt', null, name), h('dd', null, value))),
   );
 
-/** @param lacks why it can't be used; null: it can */
+/** @param lacks the reason why the button is disabled, or null if it is enabled */
 export const button = (text, onClick, { lacks = null, tone = '' } = {}) =>
   h(
     'button',
@@ -70,4 +70,4 @@ export const button = (text, onClick, { lacks = null, tone = '' } = {}) =>
     text,
   );
 
-export const lacks = (isAllowed, permission) => (isAllowed ? null : `You lack the permission "${permission}" for this.`);
+export const lacks = (isAllowed, permission) => (isAllowed ? null : `This requires the "${permission}" permission.`);

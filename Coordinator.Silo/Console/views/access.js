@@ -1,4 +1,4 @@
-// Who is looking, and what he may do; an access token is given and forgotten here.
+// Shows the caller's identity and permissions, and lets the user sign in or out with an access token.
 
 import { isToken, token } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -26,15 +26,15 @@ export function accessView({ redraw }) {
 
 const answer = me => [
   me.isRefused
-    ? note('warn', token.get() ? `The silo does not accept this token. ${me.reason}` : 'This silo serves only those who show who they are.')
+    ? note('warn', token.get() ? `The server rejected this token. ${me.reason}` : 'This server requires authentication.')
     : h(
         'p',
         { class: 'answer' },
         me.identity
-          ? ['You are ', h('b', null, me.identity), me.operator ? ', an operator: you may do everything.' : '.']
+          ? ['You are ', h('b', null, me.identity), me.operator ? ', an operator with all permissions.' : '.']
           : me.enabled
-            ? 'The silo does not know who you are.'
-            : 'The silo asks nobody for rights: whoever reaches it may do everything.',
+            ? 'You are not signed in.'
+            : 'Access control is disabled. Every client that can reach the server has full access.',
       ),
   me.groups?.length > 0 && facts([['Groups', me.groups.join(', ')]]),
   me.enabled &&
@@ -43,25 +43,25 @@ const answer = me => [
     h(
       'section',
       null,
-      h('h2', null, 'What you may do'),
+      h('h2', null, 'Your permissions'),
       table(
-        'What you may do',
-        ['Names that begin with', 'Kinds', 'Permissions'],
+        'Your permissions',
+        ['Name prefix', 'Kinds', 'Permissions'],
         me.grants.map((grant, i) => ({
           key: i,
           cells: [
-            grant.prefix ? h('span', { class: 'name' }, grant.prefix) : 'anything',
+            grant.prefix ? h('span', { class: 'name' }, grant.prefix) : 'all names',
             grant.kinds.join(', ') || 'all',
             grant.permissions.join(', '),
           ],
         })),
-        'Nothing.',
+        'You have no permissions.',
       ),
     ),
 ];
 
 const forget = () =>
-  button('Forget the access token', () => {
+  button('Sign out', () => {
     dropDrafts();
     use('');
   });
@@ -81,18 +81,21 @@ const form = (signIn, problem) =>
       { class: 'field' },
       'Access token',
       h('input', { name: 'token', type: 'password', required: true, autocomplete: 'off' }),
-      h('small', null, 'It stays in this tab, until that is closed.'),
+      h('small', null, 'The token is stored in this tab until you close the tab.'),
     ),
     problem && note('bad', problem),
     h('button', { type: 'submit', class: 'main' }, 'Sign in'),
   );
 
-/** Where a token is shown shortened, or in a text with other characters, more or less than the token is copied. */
+/**
+ * Returns an error message if the text cannot be a token, for example because it was copied with an ellipsis or
+ * surrounding text. Otherwise returns null.
+ */
 function problemOf(text) {
   if (isToken(text)) return null;
   const [strange] = [...text].filter(character => !isToken(character));
   const code = strange.codePointAt(0).toString(16).toUpperCase().padStart(4, '0');
-  return `This is no access token: none has a ${/\s/.test(strange) ? 'blank' : `“${strange}” (U+${code})`} in it. Copy it again, as a whole.`;
+  return `An access token cannot contain a ${/\s/.test(strange) ? 'space' : `“${strange}” (U+${code})`}. Copy the complete token again.`;
 }
 
 function use(value) {

@@ -1,4 +1,4 @@
-// Keys, a folder at a time, or those with a text in their name.
+// Lists the keys in one folder, or the keys whose name contains the search text.
 
 import { h } from '../lib/dom.js';
 import { may } from '../lib/rights.js';
@@ -17,7 +17,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
     typed = text,
     pages = 1,
     groups = 1;
-  // The first part of a name says the group.
+  // The first segment of a name determines its group.
   const isOfOneGroup = prefix.includes('/');
   return {
     title: prefix || 'Configuration',
@@ -26,7 +26,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
     get everyMs() {
       return everyMsOf(groups, 10000);
     },
-    // No single stream is about several.
+    // An event stream covers only one group.
     watch: isOfOneGroup ? { path: 'v1/config', query: { watch: true, prefix } } : null,
     async load(signal) {
       if (!isOfOneGroup) groups = await loadGroups(signal);
@@ -40,7 +40,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
           type: 'search',
           value: typed,
           'aria-label': 'Find keys',
-          placeholder: prefix ? `Part of a key below ${prefix}` : 'Part of a key',
+          placeholder: prefix ? `Filter keys under ${prefix}` : 'Filter keys',
           onInput: event => {
             typed = event.target.value;
             text = typed.trim();
@@ -56,7 +56,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
       ),
       table(
         'Keys',
-        ['Key', 'Type', '#Version', 'Changed', '#Revision'],
+        ['Key', 'Type', '#Version', 'Modified', '#Revision'],
         items.map(entry =>
           entry.folder
             ? {
@@ -69,7 +69,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
                 cells: [
                   [
                     h('a', { class: 'name', href: link('key', entry.key) }, text ? entry.key : entry.key.slice(prefix.length)),
-                    entry.sessionId && h('span', { class: 'tag' }, 'ends with a session'),
+                    entry.sessionId && h('span', { class: 'tag' }, 'bound to a session'),
                   ],
                   entry.contentType,
                   String(entry.version),
@@ -78,7 +78,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
                 ],
               },
         ),
-        text ? 'No key has that in its name.' : 'There are no keys here.',
+        text ? 'No keys match the filter.' : 'This folder has no keys.',
       ),
       more &&
         showMore(() => {
@@ -92,12 +92,12 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
 const create = prefix =>
   ask({
     title: 'New key',
-    fields: [{ name: 'key', title: 'Name', value: prefix, required: true, hint: 'Slashes make folders, as in orders/mail/sender.' }],
-    confirm: 'Write its value',
+    fields: [{ name: 'key', title: 'Name', value: prefix, required: true, hint: 'Slashes create folders, as in orders/mail/sender.' }],
+    confirm: 'Enter value',
     run: ({ key }) => go(link('key', key, { edit: 'true' })),
   });
 
-/** Each folder on the way can be gone back to. */
+/** Renders a key's path as breadcrumbs that link to each parent folder. */
 export function path(name) {
   const parts = name.split(/(?<=\/)/);
   return [

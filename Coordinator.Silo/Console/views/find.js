@@ -1,4 +1,4 @@
-// What the search box found. If it is one thing alone, or has exactly that name, the page goes there at once.
+// Shows search results. A single result or an exact name match opens directly.
 
 import { collectionOf, find, pathOf } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -24,7 +24,7 @@ export const findView = ({ parts: [text] }) => ({
       allowed(searchKeys({ text }, SHOWN, signal)),
     ]);
     const sessions = sessionsOf(holdings, text);
-    // All that was found is one session's: whoever types a session's name wants to see that.
+    // All results belong to one session whose name matches, so open that session.
     if (sessions.length === 1 && keys.length === 0 && !more && holdings.every(one => !contains(one.name, text) && isOf(one, sessions[0])))
       return leave(link('sessions', sessions[0].id));
     if (holdings.length === 1 && keys.length === 0) return leave(link('held', holdings[0].kind, holdings[0].name));
@@ -38,8 +38,8 @@ export const findView = ({ parts: [text] }) => ({
           'p',
           { class: 'answer' },
           asksForRights()
-            ? 'Nothing that you may see is held by that name, session or label, and no key that you may read has it in its name.'
-            : 'Nothing is held by that name, session or label, and no key has it in its name.',
+            ? 'No resources, sessions, labels or keys that you have permission to view match the search.'
+            : 'No resources, sessions, labels or keys match the search.',
         ),
       found.sessions.length > 0 &&
         h(
@@ -48,7 +48,7 @@ export const findView = ({ parts: [text] }) => ({
           h('h2', null, 'Sessions'),
           table(
             'Sessions',
-            ['Who'],
+            ['Session'],
             found.sessions.slice(0, SESSIONS_SHOWN).map(session => ({
               key: session.id,
               cells: [h('a', { class: 'who', href: link('sessions', session.id) }, session.metadata)],
@@ -59,9 +59,9 @@ export const findView = ({ parts: [text] }) => ({
         h(
           'section',
           null,
-          h('h2', null, 'Held or waited for'),
+          h('h2', null, 'Matching resources'),
           table(
-            'Held or waited for',
+            'Matching resources',
             ['Name', 'Held by', '#Waiting'],
             found.holdings.map(resource => ({
               key: `${resource.kind}:${resource.name}`,
@@ -89,9 +89,9 @@ export const findView = ({ parts: [text] }) => ({
     ],
 });
 
-const moreAt = target => h('p', null, 'There are more: ', h('a', { href: target }, 'see all'), '.');
+const moreAt = target => h('p', null, 'There are more results: ', h('a', { href: target }, 'see all'), '.');
 
-/** Instead of the search, so that going back does not come here again. */
+/** Replaces the search in the browser history, so that Back does not redirect again. */
 function leave(target) {
   location.replace(target);
   return null;
@@ -101,14 +101,14 @@ async function exactly(text, signal) {
   if (/^(\d+-)?\d+$/.test(text) && (await find(`v1/sessions/${text}`, {}, signal).catch(() => null))) return link('sessions', text);
   const isName = !/^\/|\/$|\/\/|(^|\/)\.{1,2}(\/|$)/.test(text);
   if (!isName) return text.endsWith('/') ? link('config', text) : null;
-  // Whoever may not see one kind may see another.
+  // Ignore errors, because the caller may have permission for only some kinds.
   const held = await Promise.all(KINDS.map(kind => find(pathOf(collectionOf(kind), text), {}, signal).catch(() => null)));
   const kinds = KINDS.filter((_, i) => held[i]);
   if (kinds.length === 1) return link('held', kinds[0], text);
   return kinds.length === 0 && (await loadKey(text, { signal }).catch(() => null)) ? link('key', text) : null;
 }
 
-/** Whoever may not see the one may see the other. */
+/** Treats a denied search as empty, because the caller may have permission for only resources or only keys. */
 const allowed = search =>
   search.catch(error => {
     if (error.status === 403 || error.status === 401) return { items: [], more: false };

@@ -1,4 +1,4 @@
-// One group of peers, and the changes that can be made to it.
+// Shows one Raft group and the actions that change its leader and members.
 
 import { read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -35,8 +35,8 @@ export const groupView = ({ parts: [id = '0'], refresh }) => ({
       peersTable(group, peer => [
         peer.peer !== group.leader &&
           peer.role === 'voter' &&
-          button('Let it lead…', () => transfer(group, peer).then(refresh), {
-            lacks: denied ?? (isReachable(peer) ? null : 'It does not run.'),
+          button('Make leader…', () => transfer(group, peer).then(refresh), {
+            lacks: denied ?? (isReachable(peer) ? null : 'The peer is not running.'),
           }),
         peer.role === 'voter' &&
           placesOf(status) &&
@@ -52,70 +52,72 @@ export const groupView = ({ parts: [id = '0'], refresh }) => ({
   },
 });
 
-/** In the Orleans host a group's own list has databases for silos: the status has both. */
+/**
+ * In the Orleans host, the group's peer list has database names in the silo field. The status response has both names.
+ */
 const placeOf = told => (told?.database ? { silo: told.silo, database: told.database } : {});
 
 const transfer = (group, peer) =>
   ask({
-    title: `Let peer ${peer.peer} lead group ${group.group}?`,
+    title: `Make peer ${peer.peer} the leader of group ${group.group}?`,
     body: h(
       'ul',
       null,
       h(
         'li',
         null,
-        group.leader === null ? 'No peer leads now.' : `Peer ${group.leader} hands over when peer ${peer.peer} has all entries.`,
+        group.leader === null ? 'The group has no leader.' : `Peer ${group.leader} transfers leadership when peer ${peer.peer} has all entries.`,
       ),
-      h('li', null, 'Requests wait for a moment. Nobody loses a lock, a lease or a session.'),
+      h('li', null, 'Requests pause briefly. No locks, leases or sessions are lost.'),
     ),
-    confirm: 'Hand over',
+    confirm: 'Transfer leadership',
     run: () => send('POST', `v1/groups/${group.group}/transfer-leadership`, { to: peer.peer }),
   });
 
 function remove(group, peer) {
   const voters = group.voters - (peer.role === 'voter' ? 1 : 0);
   return ask({
-    title: `Remove peer ${peer.peer} of group ${group.group}?`,
+    title: `Remove peer ${peer.peer} from group ${group.group}?`,
     body: h(
       'ul',
       null,
-      h('li', null, 'Its copy of the data is given up, and its number is never used again.'),
-      peer.peer === group.leader && h('li', null, 'It leads now, and hands over first.'),
+      h('li', null, "The peer's copy of the data is discarded, and its ID is never reused."),
+      peer.peer === group.leader && h('li', null, 'The peer is the leader and transfers leadership first.'),
       h(
         'li',
         null,
-        `${plural(voters, 'voter')} ${voters === 1 ? 'is' : 'are'} left: `,
-        h('b', null, `${plural(Math.max(0, Math.floor((voters - 1) / 2)), 'of them', 'of them')} may fail`),
+        `${plural(voters, 'voter')} ${voters === 1 ? 'remains' : 'remain'}, so the group tolerates `,
+        h('b', null, plural(Math.max(0, Math.floor((voters - 1) / 2)), 'failure')),
         '.',
       ),
-      h('li', null, 'It is refused if too few of the others answer.'),
+      h('li', null, 'The request is rejected if too few of the remaining peers respond.'),
     ),
-    confirm: 'Remove it',
+    confirm: 'Remove peer',
     tone: 'danger',
     run: () => send('DELETE', `v1/groups/${group.group}/peers/${peer.peer}`),
   });
 }
 
-/** For a peer that is lost, or a machine that is to be emptied. */
+/** Replaces a peer that is lost or whose machine is being decommissioned. */
 function replace(group, peer, status) {
   const nonce = newNonce();
   const place = peer.database ?? peer.silo;
   return ask({
-    title: `Put a new peer in the place of peer ${peer.peer}?`,
+    title: `Replace peer ${peer.peer} with a new peer?`,
     body: h(
       'ul',
       null,
       peer.detail && h('li', null, peer.detail),
-      h('li', null, `The new one gets a copy of the data first, which nobody has to wait for. Then it votes, and peer ${peer.peer} leaves the group for good.`),
+      h('li', null, `The new peer first copies the data in the background. Then it becomes a voter, and peer ${peer.peer} is permanently removed.`),
     ),
     fields: [placeField(group, status, place)],
-    confirm: 'Replace it',
+    confirm: 'Replace peer',
     run: ({ silo }) => send('POST', `v1/groups/${group.group}/peers`, { nonce, silo: silo.trim(), replaces: peer.peer }),
   });
 }
 
 function add(group, status) {
-  // Sent again after an answer that was lost, it adds no second peer.
+  // The nonce makes the request idempotent, so a retry after a lost response does not add a second peer.
   const nonce = newNonce();
   const lost = group.peers.find(peer => peer.state === 'lost');
   return ask({
@@ -123,28 +125,31 @@ function add(group, status) {
     body: h(
       'ul',
       null,
-      h('li', null, 'It gets a copy of the data first, which nobody has to wait for, and votes once it has caught up.'),
-      h('li', null, 'Let the number of voters be odd: a fourth one makes no further failure harmless.'),
-      lost && h('li', null, h('b', null, `Peer ${lost.peer} is lost: replace that one instead.`)),
+      h('li', null, 'The new peer first copies the data in the background. A voter starts to vote once it has caught up.'),
+      h('li', null, 'Use an odd number of voters. Four voters tolerate no more failures than three.'),
+      lost && h('li', null, h('b', null, `Peer ${lost.peer} is lost. Replace it instead of adding a peer.`)),
     ),
     fields: [
       ...(placesOf(status) ? [placeField(group, status)] : []),
       {
         name: 'role',
-        title: 'What for',
+        title: 'Role',
         value: 'voter',
         options: [
-          ['voter', 'It votes'],
-          ['learner', 'It only has a copy'],
+          ['voter', 'Voter'],
+          ['learner', 'Learner (non-voting copy)'],
         ],
       },
     ],
-    confirm: 'Add it',
+    confirm: 'Add peer',
     run: ({ silo, role }) => send('POST', `v1/groups/${group.group}/peers`, { nonce, silo: silo?.trim(), learner: role === 'learner' }),
   });
 }
 
-/** Where peers can be: on silos, or in databases. Null: all are in one database, and nobody has to say where. */
+/**
+ * Returns the servers or databases that can host a peer. Returns null if all peers share one database, so that no
+ * location is needed.
+ */
 function placesOf(status) {
   const peers = status.groups.flatMap(one => one.peers);
   if (!status.silos || peers.every(({ peer, database }) => database === `peer ${peer}`)) return null;
@@ -153,22 +158,22 @@ function placesOf(status) {
   return { isOrleans, names: [...new Set(names)].filter(Boolean) };
 }
 
-/** @param own of the peer that is replaced; undefined: there is none */
+/** @param own the location of the peer to replace, or undefined when a peer is added */
 function placeField(group, status, own) {
   const { isOrleans, names } = placesOf(status);
   const peers = status.groups.find(one => one.group === group.group)?.peers ?? [];
   const taken = peers.map(({ silo, database }) => database ?? silo).filter(place => place !== own);
   return {
     name: 'silo',
-    title: isOrleans ? 'Database' : 'Silo',
+    title: isOrleans ? 'Database' : 'Server',
     value: own,
     required: true,
     suggestions: names.filter(place => !taken.includes(place)),
-    hint: `One of Coordinator:${isOrleans ? 'Orleans:Databases' : 'Cluster:Silos'} that has no ${own ? 'other ' : ''}peer of this group.`,
+    hint: `An entry of Coordinator:${isOrleans ? 'Orleans:Databases' : 'Cluster:Silos'} that has no ${own ? 'other ' : ''}peer of this group.`,
   };
 }
 
-/** crypto.randomUUID is there for https and localhost alone. */
+/** Creates a random UUID. crypto.randomUUID is available only on HTTPS and localhost. */
 function newNonce() {
   const digits = [...crypto.getRandomValues(new Uint8Array(16))].map(byte => byte.toString(16).padStart(2, '0')).join('');
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');

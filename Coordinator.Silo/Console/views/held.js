@@ -1,4 +1,4 @@
-// All that is held or waited for, of every kind: a page at a time, filtered by the silo.
+// Lists resources of every kind that have holders or waiters. The server filters and pages the list.
 
 import { h } from '../lib/dom.js';
 import { duration, number } from '../lib/format.js';
@@ -24,7 +24,7 @@ export function heldView({ query, refresh }) {
   return {
     title: 'Locks',
     heading: 'Locks, semaphores, elections, leases',
-    // To look for a text the silo has to go through all names.
+    // A text search makes the server scan all names, so it is polled less often.
     get everyMs() {
       return everyMsOf(groups, filter.text ? 10000 : 2000);
     },
@@ -40,7 +40,7 @@ export function heldView({ query, refresh }) {
           type: 'search',
           value: typed,
           'aria-label': 'Filter',
-          placeholder: 'Part of a name, label or session',
+          placeholder: 'Filter by name, label or session',
           onInput: event => {
             typed = event.target.value;
             change({ text: typed.trim() });
@@ -65,14 +65,14 @@ export function heldView({ query, refresh }) {
             checked: filter.waited === 'true',
             onChange: event => change({ waited: event.target.checked ? 'true' : '' }),
           }),
-          'Somebody waits',
+          'Only with waiters',
         ),
       ),
       table(
-        'What is held',
-        ['Name', 'Held by', '#For', '#Token', '#Waiting'],
+        'Held resources',
+        ['Name', 'Held by', '#Held for', '#Token', '#Waiting'],
         items.map(row),
-        filter.text || filter.kind || filter.waited ? 'Nothing that is held fits the filter.' : 'Nobody holds anything.',
+        filter.text || filter.kind || filter.waited ? 'No resources match the filter.' : 'No resources are held.',
       ),
       more &&
         showMore(() => {
@@ -96,7 +96,7 @@ function row(resource) {
         : h(
             'span',
             { class: 'quiet' },
-            resource.lockDelaySeconds ? `nobody for ${duration(resource.lockDelaySeconds)}, after its last holder` : 'nobody',
+            resource.lockDelaySeconds ? `none (lock delay: ${duration(resource.lockDelaySeconds)} left)` : 'none',
           ),
       first && duration(first.heldSeconds),
       first && index(first.token),

@@ -1,4 +1,4 @@
-// One lock, semaphore, election or lease: who holds it, why others wait, and who is behind that.
+// Shows one lock, semaphore, election or lease with its holders, its waiters and the root blocker.
 
 import { collectionOf, find, pathOf, read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -25,35 +25,35 @@ export function holdingView({ parts: [kind, name], refresh }) {
     watch: kind === 'election' ? { path, query: { observe: true } } : null,
     async load(signal) {
       const resource = await find(path, {}, signal);
-      // An earlier program does not know them.
+      // Older server versions do not have this endpoint.
       const past = await read('v1/holdings/past', { kind, name, limit: PAST_SHOWN }, signal).then(
         page => page.holdings.filter(item => item.end !== 'held'),
         () => [],
       );
       if (!resource) return { resource: null, past };
       const start = { kind, ...resource };
-      // Free, and awaited: after a restore nothing is granted for a while.
+      // A resource with waiters but no holder may be in the grace period after a restore.
       if (resource.holders.length === 0) {
         const { groups } = await readStatus(signal);
         start.heldBackUntil = groups.map(group => group.grantsHeldBackUntil).find(Boolean);
       }
-      // Whoever may not see sessions still sees who holds this.
+      // A caller without permission to view sessions can still see the holders of this resource.
       return { resource: start, past, chain: await loadChain([start], signal).catch(() => [start]) };
     },
     draw: ({ resource, chain, past }) => [
       resource
         ? shown(resource, chain, refresh)
         : [
-            h('p', { class: 'answer' }, 'Nobody holds it, and nobody waits for it.'),
+            h('p', { class: 'answer' }, 'This resource has no holders and no waiters.'),
             h(
               'p',
               null,
-              h('a', { href: link('find', name) }, 'Find names like this one'),
+              h('a', { href: link('find', name) }, 'Find similar names'),
               ' · ',
               h('a', { href: link('log', 'forced') }, 'Forced releases'),
             ),
           ],
-      past.length > 0 && h('section', null, h('h2', null, 'Who held it before'), pastHoldings(past, true)),
+      past.length > 0 && h('section', null, h('h2', null, 'Previous holders'), pastHoldings(past, true)),
     ],
   };
 }
@@ -67,15 +67,15 @@ function shown(resource, chain, refresh) {
       h(
         'section',
         null,
-        h('h2', null, 'In line'),
+        h('h2', null, 'Queue'),
         table(
-          'Who waits, first in line first',
-          ['Who', 'Wants', '#Waited', '#Gives up in', ...(canHandOver(resource) ? [''] : [])],
+          'Waiters in queue order',
+          ['Waiter', 'Request', '#Waiting for', '#Times out in', ...(canHandOver(resource) ? [''] : [])],
           waiters.map(waiter => ({
             key: waiter.entryIndex,
             cells: [
               [sessionLink(waiter.sessionId, waiter.sessionMetadata), ' ', label(waiter.label)],
-              [wants(resource, waiter), waiter.resources > 1 && `, with ${plural(waiter.resources - 1, 'other name')}`],
+              [wants(resource, waiter), waiter.resources > 1 && `, with ${plural(waiter.resources - 1, 'other resource')}`],
               duration(waiter.waitedSeconds),
               duration(waiter.remainingSeconds),
               ...(canHandOver(resource)
@@ -83,7 +83,7 @@ function shown(resource, chain, refresh) {
                     h(
                       'span',
                       { class: 'actions' },
-                      button('Let it lead…', () => handOver(resource, waiter).then(refresh)),
+                      button('Make leader…', () => handOver(resource, waiter).then(refresh)),
                     ),
                   ]
                 : []),
@@ -91,13 +91,13 @@ function shown(resource, chain, refresh) {
           })),
         ),
       ),
-    waiters.length > 0 && h('section', null, h('h2', null, 'Who waits for whom'), waitGraph(chain, resourceId(resource))),
+    waiters.length > 0 && h('section', null, h('h2', null, 'Wait graph'), waitGraph(chain, resourceId(resource))),
   ];
 }
 
 const canHandOver = resource => resource.kind === 'election' && resource.holders.length > 0 && mayActForOthers();
 
-/** The question that most people come with, in a sentence. */
+/** Summarizes who holds the resource and why other sessions are waiting. */
 function answer(resource, chain) {
   const { holders: held, waiters = [] } = resource;
   if (held.length === 0) {
@@ -105,10 +105,11 @@ function answer(resource, chain) {
       'p',
       { class: 'answer' },
       resource.heldBackUntil
-        ? `${heldBack(resource.heldBackUntil)} Whoever held one before may still work.`
+        ? `${heldBack(resource.heldBackUntil)} Previous holders may still be working.`
         : resource.lockDelaySeconds
-        ? `Nobody gets it for ${duration(resource.lockDelaySeconds)} more: its last holder died, and may still be at work, or wanted it held for so long at least.`
-        : 'Nobody holds it now; it is about to be granted.',
+        ? `This resource is unavailable for another ${duration(resource.lockDelaySeconds)}. ` +
+          'Its last holder either failed and may still be working, or set a minimum hold time.'
+        : 'This resource has no holder and is about to be granted.',
     );
   }
   const [first, ...others] = held;
@@ -130,17 +131,17 @@ function answer(resource, chain) {
       ' ',
       label(first.label),
       ' ',
-      resource.kind === 'election' ? 'has led' : 'has held it',
+      resource.kind === 'election' ? 'has been the leader' : 'has held this resource',
       ` for ${duration(first.heldSeconds)}`,
-      others.length > 0 && `, beside ${plural(others.length, 'other')}`,
-      resource.limit && `: ${number(permits)} of ${plural(resource.limit, 'permit')} are taken`,
+      others.length > 0 && `, together with ${plural(others.length, 'other')}`,
+      resource.limit && `: ${number(permits)} of ${plural(resource.limit, 'permit')} are in use`,
       '.',
     ),
     behind.length > 0 &&
       h(
         'p',
         null,
-        others.length > 0 ? 'Among the holders are some who wait too, for ' : 'But that one is waiting too, for ',
+        others.length > 0 ? 'Some of the holders are waiting for ' : 'The holder is waiting for ',
         joined(behind.slice(0, 3).map(resourceLink), ' and '),
         '.',
       ),
@@ -149,26 +150,26 @@ function answer(resource, chain) {
         ? h(
             'p',
             null,
-            others.length > 0 ? 'Behind those: ' : 'Behind it all: ',
+            others.length > 0 ? 'Their root blocker: ' : 'Root blocker: ',
             h('b', null, holderOf(causes[0].holder)),
             ' ',
             label(causes[0].holder.label),
             ' has held ',
             joined(causes[0].resources.slice(0, 3).map(resourceLink), ' and '),
-            ` for ${duration(causes[0].holder.heldSeconds)}, and waits for nothing.`,
+            ` for ${duration(causes[0].holder.heldSeconds)} and is not waiting for anything.`,
           )
         : graphOf(chain).nodes.some(node => node.cycle !== undefined) &&
           note(
             'warn',
-            'They wait for each other in a circle: it may be a deadlock, unless one of them does several things at once and lets go by itself.',
+            'These sessions wait for each other. This is a deadlock, unless one of them runs concurrent tasks and releases a resource.',
           )),
-    resource.kind !== 'lease' && waiters.length === 0 && h('p', { class: 'quiet' }, 'Nobody waits for it.'),
+    resource.kind !== 'lease' && waiters.length === 0 && h('p', { class: 'quiet' }, 'There are no waiters.'),
   );
 }
 
 function wants(resource, waiter) {
   if (resource.kind === 'semaphore') return plural(waiter.permits, 'permit');
-  if (resource.kind === 'election') return waiter.value ? ['to lead as ', waiter.value] : 'to lead';
+  if (resource.kind === 'election') return waiter.value ? ['leadership with value ', waiter.value] : 'leadership';
   return waiter.mode;
 }
 
@@ -182,8 +183,8 @@ function holders(resource, refresh) {
     held.length === 1
       ? onlyHolder(resource, held[0], refresh)
       : table(
-          'Who holds it',
-          ['Who', kind === 'semaphore' ? '#Permits' : 'Mode', '#For', '#Token', ''],
+          'Holders',
+          ['Holder', kind === 'semaphore' ? '#Permits' : 'Mode', '#Held for', '#Token', ''],
           held.map(holder => ({
             key: `${holder.token}:${holder.sessionId}:${holder.permits}`,
             cells: [
@@ -212,10 +213,10 @@ const onlyHolder = (resource, holder, refresh) =>
       ['Mode', holder.mode],
       ['Permits', holder.permits],
       ['Value', holder.value],
-      ['Entered', holder.holds && `${holder.holds} times`],
-      ['Ends in', holder.remainingSeconds !== undefined && duration(holder.remainingSeconds)],
-      ['Floor', holder.floor && index(holder.floor)],
-      ['Trace', holder.traceId],
+      ['Acquired', holder.holds && `${holder.holds} times`],
+      ['Expires in', holder.remainingSeconds !== undefined && duration(holder.remainingSeconds)],
+      ['Token floor', holder.floor && index(holder.floor)],
+      ['Trace ID', holder.traceId],
     ]),
     actions(resource, holder, refresh),
   );
@@ -224,7 +225,7 @@ const asked = holder =>
   holder.releaseRequested !== undefined &&
   note(
     'plain',
-    `Asked to let go ${duration(holder.releaseRequestedSeconds)} ago`,
+    `Release requested ${duration(holder.releaseRequestedSeconds)} ago`,
     holder.releaseRequested && ': ',
     holder.releaseRequested,
   );
@@ -233,10 +234,10 @@ const actions = (resource, holder, refresh) =>
   h(
     'div',
     { class: 'actions' },
-    button('Ask to let go…', () => requestRelease(resource, holder).then(refresh), {
+    button('Request release…', () => requestRelease(resource, holder).then(refresh), {
       lacks: lacks(may('hold', resource.kind, resource.name), 'hold'),
     }),
-    button('Take it away…', () => forceRelease(resource, holder).then(refresh), {
+    button('Force release…', () => forceRelease(resource, holder).then(refresh), {
       tone: 'danger',
       lacks: lacks(may('force', resource.kind, resource.name), 'force'),
     }),

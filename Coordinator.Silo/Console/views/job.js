@@ -1,4 +1,4 @@
-// One scheduled job: its last runs one by one, why they failed, and who can run it.
+// Shows one scheduled job with its recent runs, their errors and the instances that can run it.
 
 import { find, pathOf } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -19,8 +19,8 @@ export const jobView = ({ parts: [name], refresh }) => ({
     job
       ? shown(job, refresh)
       : [
-          h('p', { class: 'answer' }, 'There is no such job.'),
-          h('p', null, h('a', { href: link('jobs') }, 'All jobs'), ' · ', h('a', { href: link('find', name) }, 'Find names like this one')),
+          h('p', { class: 'answer' }, 'This job does not exist.'),
+          h('p', null, h('a', { href: link('jobs') }, 'All jobs'), ' · ', h('a', { href: link('find', name) }, 'Find similar names')),
         ],
 });
 
@@ -33,7 +33,7 @@ const shown = (job, refresh) => [
       ['Next run', nextRun(job)],
       ['Last run', lastRun(job)],
       ['Last success', job.lastSuccessAgoSeconds === undefined ? 'never' : `${duration(job.lastSuccessAgoSeconds)} ago`],
-      ['Its last runs', runsPicture(job)],
+      ['Recent runs', runsPicture(job)],
     ]),
     jobActions(job, refresh, true),
   ),
@@ -42,25 +42,25 @@ const shown = (job, refresh) => [
     null,
     h('h2', null, 'Runs'),
     table(
-      'The last runs',
-      ['Due', 'How it ended', '#Took', 'Where', '#Token'],
+      'Recent runs',
+      ['Due', 'Outcome', '#Duration', 'Instance', '#Token'],
       job.runs.map(run => ({
         key: run.token,
         cells: [
-          [h('time', { datetime: run.dueAt }, moment(run.dueAt)), run.attempt > 1 && ` (attempt ${run.attempt})`, run.askedFor && ' (asked for)'],
+          [h('time', { datetime: run.dueAt }, moment(run.dueAt)), run.attempt > 1 && ` (attempt ${run.attempt})`, run.askedFor && ' (manual)'],
           [outcome(run), ' ', label(run.message)],
           duration(run.tookSeconds),
           run.instance,
           index(run.token),
         ],
       })),
-      'It has not run yet.',
+      'The job has not run yet.',
     ),
   ),
   h(
     'section',
     null,
-    h('h2', null, 'Who can run it'),
+    h('h2', null, 'Registered instances'),
     job.instances.length > 0
       ? h(
           'ul',
@@ -68,6 +68,6 @@ const shown = (job, refresh) => [
           job.instances.map((instance, i) => h('li', { key: i }, instance)),
           job.instanceCount > job.instances.length && h('li', { class: 'quiet' }, `and ${job.instanceCount - job.instances.length} more`),
         )
-      : h('p', { class: 'quiet' }, job.once ? 'Commands run it, as a crontab begins them.' : 'No instance has it in its code any more.'),
+      : h('p', { class: 'quiet' }, job.once ? 'An external command, such as a crontab entry, runs this job.' : 'No instance has this job registered.'),
   ),
 ];

@@ -1,4 +1,4 @@
-// Scheduled jobs: when each runs next, and what became of its last runs.
+// Lists scheduled jobs with their next run and the outcomes of recent runs.
 
 import { h } from '../lib/dom.js';
 import { duration, moment } from '../lib/format.js';
@@ -38,7 +38,7 @@ export function jobsView({ query, refresh }) {
           type: 'search',
           value: filter.prefix,
           'aria-label': 'Filter',
-          placeholder: 'How the name begins',
+          placeholder: 'Filter by prefix',
           onInput: event => change({ prefix: event.target.value }),
         }),
         h(
@@ -49,12 +49,12 @@ export function jobsView({ query, refresh }) {
             checked: filter.abandoned === 'true',
             onChange: event => change({ abandoned: event.target.checked ? 'true' : '' }),
           }),
-          'Also those that no instance has any more',
+          'Show unregistered jobs',
         ),
       ),
       table(
         'Scheduled jobs',
-        ['Job', 'Next run', 'Last run', 'The last 20', ''],
+        ['Job', 'Next run', 'Last run', 'Last 20 runs', ''],
         items.map(job => ({
           key: job.name,
           cells: [
@@ -65,7 +65,7 @@ export function jobsView({ query, refresh }) {
             jobActions(job, refresh),
           ],
         })),
-        filter.prefix ? 'No job has a name that begins so.' : 'There are no scheduled jobs.',
+        filter.prefix ? 'No jobs match the prefix.' : 'There are no scheduled jobs.',
       ),
       more &&
         showMore(() => {
@@ -80,16 +80,16 @@ const below = (...text) => h('small', { class: 'below' }, text);
 
 export function nextRun({ paused, pending, nextDueAt }) {
   const waits = pending && [
-    pending.askedFor ? 'asked for' : 'tried again',
-    below(pending.waitSeconds > 0 ? `in ${duration(pending.waitSeconds)}` : 'as soon as somebody can start it'),
+    pending.askedFor ? 'manual run requested' : 'retry pending',
+    below(pending.waitSeconds > 0 ? `in ${duration(pending.waitSeconds)}` : 'as soon as an instance can start it'),
   ];
-  if (paused) return [h('span', { class: 'state warn' }, 'paused'), pending?.askedFor && below('but one run is asked for')];
+  if (paused) return [h('span', { class: 'state warn' }, 'paused'), pending?.askedFor && below('manual run requested')];
   if (waits) return waits;
   if (!nextDueAt) return h('span', { class: 'quiet' }, 'unknown');
   const seconds = (new Date(nextDueAt) - Date.now()) / 1000;
   return [
     h('time', { datetime: nextDueAt }, moment(nextDueAt)),
-    seconds >= 0 ? below(`in ${duration(seconds)}`) : h('small', { class: 'below late' }, `due for ${duration(-seconds)}`),
+    seconds >= 0 ? below(`in ${duration(seconds)}`) : h('small', { class: 'below late' }, `overdue by ${duration(-seconds)}`),
   ];
 }
 

@@ -1,4 +1,4 @@
-// One key: its value, how it came to be, and its editor.
+// Shows one key with its value, its history and its editor.
 
 import { h } from '../lib/dom.js';
 import { draftOf } from '../lib/drafts.js';
@@ -41,7 +41,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
     earlierShown += HISTORY_PAGE;
     refresh();
   };
-  /** Again only when the key has changed or more is wanted. */
+  /** Reloads the history only if the key has changed or the user requests more versions. */
   const loadEarlier = async (entry, signal) => {
     if (history?.of.modifyRevision === entry.modifyRevision && history.count === earlierShown && !history.error) return;
     const known = history ? [history.of, ...history.states] : [];
@@ -67,19 +67,19 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
       if (editor) {
         return [
           entry?.modifyRevision !== editor.over?.modifyRevision &&
-            note('warn', entry ? `Version ${entry.version} was stored while you edit.` : 'It was deleted while you edit.'),
+            note('warn', entry ? `Version ${entry.version} was saved while you were editing.` : 'The key was deleted while you were editing.'),
           editor.draw(),
         ];
       }
-      if (!entry) return [h('p', { class: 'answer' }, 'There is no such key.'), button('Create it', () => edit(null), { lacks: denied })];
+      if (!entry) return [h('p', { class: 'answer' }, 'This key does not exist.'), button('Create key', () => edit(null), { lacks: denied })];
       return [
         facts([
           ['Type', entry.contentType],
           ['Size', sizeOf(entry.bytes.length)],
           ['Version', entry.version],
-          ['Changed', when(entry.modifiedAt)],
+          ['Modified', when(entry.modifiedAt)],
           ['Revision', index(entry.modifyRevision)],
-          ['Ends with', entry.session && sessionLink(entry.session)],
+          ['Bound to', entry.session && sessionLink(entry.session)],
         ]),
         value(entry, isShown, () => {
           isShown = true;
@@ -90,7 +90,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
           { class: 'actions' },
           button('Edit', () => edit(entry), {
             tone: 'main',
-            lacks: denied ?? (entry.text === null ? 'It is no text: store it with curl or coordctl.' : null),
+            lacks: denied ?? (entry.text === null ? 'Use curl or coordctl to change a binary value.' : null),
           }),
           button('Delete…', () => remove(entry).then(refresh), { tone: 'danger', lacks: denied }),
         ),
@@ -101,9 +101,9 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
 }
 
 function value(entry, isShown, show) {
-  if (entry.isSecret && !isShown) return h('p', { class: 'value' }, 'A secret value. ', button('Show it', show));
-  if (entry.text === null) return h('p', { class: 'value quiet' }, 'These bytes are no text.');
-  if (entry.text === '') return h('p', { class: 'value quiet' }, 'It is empty.');
+  if (entry.isSecret && !isShown) return h('p', { class: 'value' }, 'Secret value. ', button('Reveal', show));
+  if (entry.text === null) return h('p', { class: 'value quiet' }, 'The value is binary and cannot be displayed.');
+  if (entry.text === '') return h('p', { class: 'value quiet' }, 'The value is empty.');
   return h('pre', { class: 'value', tabindex: 0, 'aria-label': 'Value' }, entry.text);
 }
 
@@ -122,14 +122,14 @@ function earlier(entry, history, { isShown, denied, edit, more }) {
           { key: state.modifyRevision, class: 'version', open: i === 0 && all.length > 1 },
           h('summary', null, `Version ${state.version}`, h('span', { class: 'quiet' }, ' ', when(state.modifiedAt), ' revision ', index(state.modifyRevision))),
           entry.isSecret && !isShown
-            ? h('p', { class: 'quiet' }, 'A secret value.')
+            ? h('p', { class: 'quiet' }, 'Secret value.')
             : all[i + 1]
               ? diff(all[i + 1].text, state.text)
-              : h('pre', { class: 'diff' }, h('span', { class: 'added' }, state.text ?? 'No text.')),
+              : h('pre', { class: 'diff' }, h('span', { class: 'added' }, state.text ?? 'Binary value.')),
           i > 0 && state.text !== null && button('Edit from this version', () => edit(entry, state.text), { lacks: denied }),
         ),
       ),
-    history.isCompacted && h('p', { class: 'quiet' }, 'What was before is no longer kept.'),
+    history.isCompacted && h('p', { class: 'quiet' }, 'Older versions have been compacted.'),
     !history.isWhole && !history.isCompacted && !history.error && button('Earlier versions', more),
   );
 }
@@ -141,12 +141,12 @@ const remove = entry =>
       'p',
       null,
       h('b', { class: 'name' }, entry.key),
-      ` is deleted for all who read it, unless somebody changes it first. `,
+      ` is deleted for all clients, unless it has changed since this page read it. `,
       entry.session
-        ? 'It is bound to a session, so no roll-back brings it back.'
-        : 'As long as its history is kept, a roll-back brings it back.',
+        ? 'The key is bound to a session, so a rollback cannot restore it.'
+        : 'A rollback can restore the key until its history is compacted.',
     ),
-    confirm: 'Delete it',
+    confirm: 'Delete key',
     tone: 'danger',
     run: () => deleteKey(entry.key, entry.modifyRevision),
   });

@@ -1,4 +1,4 @@
-// Who has changed what, who held what, what was taken from its holders, and whom the silo has refused.
+// Shows the audit log, the lock history, forced releases and rejected requests.
 
 import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -15,7 +15,7 @@ const SHOWN = 200;
 
 const HOUR_MS = 3600000;
 
-/** `at` is there from feature level 10 on. */
+/** `at` is available from feature level 10. */
 const whenOf = item => when(item.at) || `${duration(item.agoSeconds)} ago`;
 
 const LISTS = {
@@ -24,22 +24,22 @@ const LISTS = {
     lacks: () => lacks(mayAdminister(), 'administer'),
     hasTimes: true,
     load: async (query, signal) => (await read('v1/audit', { ...query, order: 'newest', limit: SHOWN }, signal)).changes,
-    columns: ['When', 'Who', 'What', 'Name', '#Version', '#Entry'],
+    columns: ['Time', 'Caller', 'Action', 'Name', '#Version', '#Entry'],
     row: change => ({
       key: `${change.group} ${change.number}`,
       cells: [
         whenOf(change),
-        [change.caller || change.sessionMetadata || 'nobody by name', ' ', h('small', null, change.address)],
+        [change.caller || change.sessionMetadata || 'anonymous', ' ', h('small', null, change.address)],
         change.action,
         h('span', { class: 'name' }, change.name),
         versionsOf(change),
         index(change.index),
       ],
     }),
-    empty: 'No changes are noted here.',
+    empty: 'No changes were recorded.',
   },
   held: {
-    title: 'Held before',
+    title: 'Lock history',
     lacks: () => lacks(maySeeSome(), 'observe'),
     hasTimes: true,
     load: loadPast,
@@ -48,49 +48,49 @@ const LISTS = {
     title: 'Forced releases',
     lacks: () => lacks(maySeeAll(), 'observe'),
     load: ({ group }, signal) => loadTail('v1/forced-releases', 'forcedReleases', group, signal),
-    columns: ['When', 'What', 'Taken from', 'Reason', 'By', '#Token'],
+    columns: ['Time', 'Resource', 'Previous holder', 'Reason', 'Forced by', '#Token'],
     row: forced => ({
       key: `${forced.group} ${forced.number}`,
       cells: [
         whenOf(forced),
         [resourceLink(forced), ' ', kindTag(forced.kind)],
-        forced.token === 0 ? 'nobody: it was kept from everybody' : who(forced),
+        forced.token === 0 ? 'none (the resource was blocked for all clients)' : who(forced),
         forced.reason,
-        forced.caller || 'nobody by name',
+        forced.caller || 'anonymous',
         index(forced.token),
       ],
     }),
-    empty: 'Nothing was taken from its holder.',
+    empty: 'No forced releases were recorded.',
   },
   refusals: {
-    title: 'Refusals',
+    title: 'Rejected requests',
     lacks: () => lacks(mayAdminister(), 'administer'),
     isOfSilo: true,
     load: async (query, signal) => (await read('v1/audit/refusals', {}, signal)).refusals,
-    columns: ['Last', 'Who', 'Asked for', 'Answer', '#Times'],
+    columns: ['Last seen', 'Caller', 'Request', 'Error', '#Count'],
     row: refusal => ({
       key: `${refusal.caller} ${refusal.address} ${refusal.what} ${refusal.code}`,
       cells: [
         when(refusal.lastAt),
-        [refusal.caller || 'nobody by name', ' ', h('small', null, refusal.address)],
+        [refusal.caller || 'anonymous', ' ', h('small', null, refusal.address)],
         refusal.what,
         refusal.code,
         number(refusal.count),
       ],
     }),
-    empty: 'This silo has refused nobody since its start.',
+    empty: 'This server has not rejected any requests since it started.',
   },
 };
 
 const versionOf = version => (version === 0 ? 'none' : index(version));
 
-/** Of a forced release it is whom it was taken from. */
+/** For a forced release, `oldVersion` is the ID of the session that lost the resource. */
 function versionsOf({ action, oldVersion, newVersion }) {
   if (action === 'force-release') return oldVersion > 0 && ['from session ', index(oldVersion)];
   return newVersion > 0 ? [versionOf(oldVersion), ' → ', versionOf(newVersion)] : '';
 }
 
-/** Where he may look: a list is answered whole or not at all. */
+/** Queries only the ranges that the caller can read, because the server rejects a listing that includes other names. */
 async function loadPast(query, signal) {
   const places = await placesFor(['observe', 'hold'], undefined, '');
   const pages = await Promise.all(places.map(place => read('v1/holdings/past', { ...query, ...place, limit: SHOWN }, signal)));
@@ -99,11 +99,12 @@ async function loadPast(query, signal) {
 
 export function logView({ parts: [name], query, redraw }) {
   let problem = null;
-  // Until the silo has said what he may do, it is for the silo to refuse.
+  // Default to the first permitted list. Until the permissions are known, the server rejects a list that is not
+  // permitted.
   const chosen = () => (LISTS[name] ? name : (Object.keys(LISTS).find(key => !LISTS[key].lacks()) ?? 'changes'));
   const show = (from, to) => {
     const [since, until] = [from, to].map(text => (text ? readMoment(text) : undefined));
-    problem = since === null || until === null ? 'Write a time that has been, such as 14:00 or 2026-12-20 14:00.' : null;
+    problem = since === null || until === null ? 'Enter a past time, such as 14:00 or 2026-12-20 14:00.' : null;
     if (problem) redraw();
     else go(link('log', chosen(), { group: query.group, from: since?.toISOString(), to: until?.toISOString() }));
   };
@@ -115,7 +116,7 @@ export function logView({ parts: [name], query, redraw }) {
     everyMs: 10000,
     async load(signal) {
       const groups = await loadGroups(signal);
-      // It waits for what he may do, and that decides what is shown.
+      // Wait until the permissions are loaded, because they determine the default list.
       await placesFor([], undefined, '');
       const key = chosen();
       const list = LISTS[key];
@@ -135,7 +136,7 @@ export function logView({ parts: [name], query, redraw }) {
         !list.isOfSilo && groupPicker(groups, query.group, group => go(link('log', shown, { ...query, group }))),
         list.hasTimes && period(query, show),
         problem && note('bad', problem),
-        list.row ? rowsOf(list, items, groups) : pastHoldings(items, false, 'Nothing that was held then is known.'),
+        list.row ? rowsOf(list, items, groups) : pastHoldings(items, false, 'No holders were recorded for this period.'),
       ];
     },
   };
@@ -164,7 +165,7 @@ const rowsOf = (list, items, groups) =>
       )
     : table(list.title, list.columns, items.map(list.row), list.empty);
 
-/** From when until when, as the clock here shows it. */
+/** The time range filter, in local time. */
 const period = ({ from, to }, show) =>
   h(
     'form',

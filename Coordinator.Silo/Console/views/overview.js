@@ -1,4 +1,4 @@
-// How the cluster is: what may fail now, who leads, which peers lag, the silos, and who waits.
+// Shows the cluster's health: fault tolerance, leaders, lagging peers, servers and waiters.
 
 import { h } from '../lib/dom.js';
 import { duration, number, plural } from '../lib/format.js';
@@ -20,13 +20,13 @@ export const overviewView = () => ({
   async load(signal) {
     const status = await readStatus(signal);
     const inUse = groupsInUse(status.groups);
-    // Whoever may not see all waits still sees how the cluster is.
+    // A caller without permission to view waits can still see the cluster's health.
     return { status, isLarge: !inUse, waits: inUse && (await loadWaits(signal, inUse).catch(() => null)) };
   },
   draw({ status, isLarge, waits }, { isPast }) {
     const { groups } = status;
     const troubles = waits ? troublesOf(waits.resources) : { circle: [], long: [] };
-    // What is on this page itself is not told twice.
+    // Omit server warnings that this page already derives from the waits.
     const warnings = warningsOf(status).filter(({ code }) => !waits || !['Deadlock', 'LongWait'].includes(code));
     const needsLook = warnings.length + troubles.circle.length + troubles.long.length > 0 || areProgramsMixed(status);
     return [
@@ -34,14 +34,14 @@ export const overviewView = () => ({
       troubles.circle.length > 0 &&
         note(
           'warn',
-          h('b', null, 'They wait for each other: '),
+          h('b', null, 'Circular wait: '),
           joined(troubles.circle.map(resourceLink)),
-          '. It is a deadlock, unless one of the programs does several things at once and lets go by itself. ',
-          h('a', { href: link('waits') }, 'See who waits for whom'),
+          '. This is a deadlock, unless one of the clients runs concurrent tasks and releases a resource. ',
+          h('a', { href: link('waits') }, 'View the wait graph'),
         ),
       troubles.long.length > 0 && longWait(troubles.long),
       warnings.map(({ silo, code, detail }) => note('warn', h('b', null, silo ? `${silo}: ${code}` : code), ' ', detail)),
-      areProgramsMixed(status) && note('plain', 'The silos run different versions of the program, as during an upgrade: see below.'),
+      areProgramsMixed(status) && note('plain', 'The servers run different versions, which is expected during an upgrade. See the table below.'),
       groups
         .filter(group => group.notice)
         .slice(0, 5)
@@ -54,15 +54,15 @@ export const overviewView = () => ({
   },
 });
 
-/** A silo that is not reached tells none. */
+/** Unreachable servers report no version and are ignored. */
 const areProgramsMixed = ({ silos }) => new Set((silos ?? []).filter(silo => silo.link !== 'down').map(programOf)).size > 1;
 
 const unknownNow = () =>
   h(
     'section',
-    { class: 'verdict unknown', 'aria-label': 'How the cluster is' },
-    h('p', { class: 'headline' }, 'How the cluster is now is not known here.'),
-    otherSilos().length > 0 && h('p', null, 'The other silos may well serve.'),
+    { class: 'verdict unknown', 'aria-label': 'Cluster health' },
+    h('p', { class: 'headline' }, 'The current state of the cluster is unknown.'),
+    otherSilos().length > 0 && h('p', null, 'The other servers may still be available.'),
   );
 
 const longWait = ([{ resource, waiter }, ...others]) =>
@@ -72,11 +72,11 @@ const longWait = ([{ resource, waiter }, ...others]) =>
     sessionLink(waiter.sessionId, waiter.sessionMetadata),
     ', for ',
     resourceLink(resource),
-    others.length > 0 && `, and ${plural(others.length, 'other')} for very long`,
-    '. The holder may hang.',
+    others.length > 0 && `, and ${plural(others.length, 'other long wait')}`,
+    '. The holder may be hung.',
   );
 
-/** @param needsLook the groups may be well, and something else is not */
+/** @param needsLook whether something other than the health of the groups needs attention */
 function verdict({ groups, durability, upgrade }, needsLook) {
   const tones = groups.map(toneOf);
   const tone = tones.includes('bad') ? 'bad' : tones.includes('warn') ? 'warn' : 'good';
@@ -86,26 +86,26 @@ function verdict({ groups, durability, upgrade }, needsLook) {
       ? verdictOf(groups[0])
       : tone === 'good'
         ? groups.some(group => group.voters === 1)
-          ? `All ${number(groups.length)} groups are well. One with a single peer stands still if that fails, until it is back.`
-          : `All ${number(groups.length)} groups are well: each goes on when a peer fails.`
+          ? `All ${number(groups.length)} groups are healthy. A group with a single peer is unavailable while that peer is down.`
+          : `All ${number(groups.length)} groups are healthy. Each group tolerates a peer failure.`
         : [
             count('bad') && `${plural(count('bad'), 'group')} without a quorum.`,
-            count('warn') && `${plural(count('warn'), 'group')} with a peer that lags or is gone, or that grants nothing yet.`,
+            count('warn') && `${plural(count('warn'), 'group')} with a lagging or missing peer, or in a grace period.`,
           ]
             .filter(Boolean)
             .join(' ');
   return h(
     'section',
-    { class: `verdict ${tone === 'good' && needsLook ? 'warn' : tone}`, 'aria-label': 'How the cluster is' },
-    h('p', { class: 'headline' }, tone === 'good' && needsLook ? 'The cluster serves, and something needs a look.' : text),
+    { class: `verdict ${tone === 'good' && needsLook ? 'warn' : tone}`, 'aria-label': 'Cluster health' },
+    h('p', { class: 'headline' }, tone === 'good' && needsLook ? 'The cluster is available but needs attention.' : text),
     tone === 'good' && needsLook && h('p', null, groups.length === 1 && groups[0].voters > 1 ? spareOf(groups[0]) : text),
     durability &&
       h(
         'p',
         null,
         durability.faultsTolerated === 0
-          ? 'No PostgreSQL server may be lost'
-          : `${plural(durability.faultsTolerated, 'PostgreSQL server')} may be lost, and no data with ${durability.faultsTolerated === 1 ? 'it' : 'them'}`,
+          ? 'The loss of a PostgreSQL server is not tolerated'
+          : `${plural(durability.faultsTolerated, 'PostgreSQL server')} can be lost without data loss`,
         durability.because ? `: ${durability.because}.` : '.',
       ),
     upgrade?.possible > upgrade?.level && upgradeOffer(upgrade),
@@ -118,20 +118,20 @@ function waiting({ resources, isPart }) {
   return h(
     'section',
     null,
-    h('h2', null, 'Waiting now'),
+    h('h2', null, 'Current waits'),
     requests === 0
-      ? h('p', { class: 'empty' }, 'Nobody waits for anything.')
+      ? h('p', { class: 'empty' }, 'No requests are waiting.')
       : [
           h(
             'p',
             null,
-            `${isPart ? 'More than ' : ''}${plural(requests, 'request waits', 'requests wait')} for ${plural(resources.length, 'name')}. `,
-            h('a', { href: link('waits') }, 'See who waits for whom'),
+            `${isPart ? 'More than ' : ''}${plural(requests, 'request is waiting', 'requests are waiting')} for ${plural(resources.length, 'resource')}. `,
+            h('a', { href: link('waits') }, 'View the wait graph'),
           ),
           causes.length > 0 &&
             table(
-              'Who keeps others waiting',
-              ['Who keeps others waiting', 'With', '#Held for', '#Waiting'],
+              'Root blockers',
+              ['Root blocker', 'Resources', '#Held for', '#Waiting'],
               causes.slice(0, CAUSES_SHOWN).map(cause => ({
                 key: cause.holder.sessionId ?? cause.holder.leaseId,
                 cells: [
@@ -150,12 +150,12 @@ const waitingSomewhere = () =>
   h(
     'section',
     null,
-    h('h2', null, 'Waiting now'),
+    h('h2', null, 'Current waits'),
     h(
       'p',
       null,
-      'Many groups are in use, and are asked who waits only when you want to know: ',
-      h('a', { href: link('waits') }, 'see who waits for whom'),
+      'Many groups are in use, so waits are loaded only on request. ',
+      h('a', { href: link('waits') }, 'View the wait graph'),
       '.',
     ),
   );
@@ -170,7 +170,7 @@ const onlyGroup = group =>
       'p',
       null,
       `Term ${number(group.term)}${sessionsOf(group) === null ? '' : `, ${plural(group.sessions, 'session')}`}. `,
-      h('a', { href: link('group', group.group) }, 'Change who leads, add or remove peers'),
+      h('a', { href: link('group', group.group) }, 'Manage the leader and peers'),
     ),
   );
 
@@ -181,7 +181,7 @@ function manyGroups(groups) {
     null,
     h('h2', null, `${number(groups.length)} groups`),
     groupPicker(groups.length, '', chosen => go(link('group', chosen)), 'open'),
-    // The field above leads to each from the keyboard: a thousand stops on the way down would be too many.
+    // The cells are not tab stops, because there can be a thousand. Keyboard users open a group with the field above.
     h(
       'div',
       { class: 'cells' },
@@ -198,8 +198,8 @@ function manyGroups(groups) {
     ),
     troubled.length > 0 &&
       table(
-        'Groups that need a look',
-        ['Group', 'What is the matter', '#Leader'],
+        'Groups that need attention',
+        ['Group', 'Problem', '#Leader'],
         troubled.slice(0, GROUPS_LISTED).map(group => ({
           key: group.group,
           cells: [
@@ -216,16 +216,16 @@ const silos = status =>
   h(
     'section',
     null,
-    h('h2', null, 'Silos'),
+    h('h2', null, 'Servers'),
     table(
-      'Silos',
-      ['Silo', 'Address', 'Link', 'Program', ...(status.groups.length > 1 ? ['#Leads'] : [])],
+      'Servers',
+      ['Server', 'Address', 'Link', 'Version', ...(status.groups.length > 1 ? ['#Groups led'] : [])],
       status.silos.map(silo => ({
         key: silo.silo,
         cells: [
           h('span', { class: 'who' }, silo.silo),
           silo.url && h(silo.link === 'self' ? 'span' : 'a', { class: 'who', href: silo.link === 'self' ? null : silo.url }, silo.url),
-          h('span', { class: `state ${silo.link === 'down' ? 'bad' : 'good'}` }, silo.link === 'self' ? 'this one' : silo.link),
+          h('span', { class: `state ${silo.link === 'down' ? 'bad' : 'good'}` }, silo.link === 'self' ? 'this server' : silo.link),
           programOf(silo),
           ...(status.groups.length > 1 ? [number(silo.leads ?? 0)] : []),
         ],
@@ -233,7 +233,7 @@ const silos = status =>
     ),
     status.database &&
       facts([
-        ['Database of this silo', status.database.available ? 'answers' : 'does not answer'],
-        ['Refused settings', status.database.refusals?.join('; ')],
+        ['Database of this server', status.database.available ? 'available' : 'unavailable'],
+        ['Rejected settings', status.database.refusals?.join('; ')],
       ]),
   );

@@ -1,4 +1,4 @@
-// The access policy: the whole of it as JSON, as it is in docs/access.md.
+// Edits the whole access policy as JSON, in the format that docs/access.md describes.
 
 import { read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -21,14 +21,14 @@ export function policyView({ redraw, refresh }) {
     try {
       policy = JSON.parse(text);
     } catch (error) {
-      return set({ problem: `This is no JSON, and nothing was stored: ${error.message}`, done: null });
+      return set({ problem: `The policy was not saved because it is not valid JSON: ${error.message}`, done: null });
     }
     set({ isBusy: true, problem: null, done: null });
     try {
-      // What somebody else has put meanwhile is not overwritten.
+      // Send the version that was read, so that a concurrent change is not overwritten.
       const { version } = await send('PUT', 'v1/access', { ...policy, version: read.version });
       text = null;
-      set({ isBusy: false, done: `Version ${version} is in force.` });
+      set({ isBusy: false, done: `Version ${version} is active.` });
       dispatchEvent(new Event('rights'));
       refresh();
     } catch (error) {
@@ -45,8 +45,8 @@ export function policyView({ redraw, refresh }) {
         'p',
         { class: 'answer' },
         policy.enabled
-          ? `Version ${policy.version} is in force.`
-          : 'No policy is enabled: whoever the silos let in may do everything but administer.',
+          ? `Version ${policy.version} is active.`
+          : 'No policy is enabled. Every client that the servers accept has all permissions except "administer".',
       ),
       state.done && note('good', state.done),
       h(
@@ -73,20 +73,26 @@ export function policyView({ redraw, refresh }) {
           }),
         ),
         state.problem && note('bad', state.problem),
-        text !== null && text !== textOf(policy) && h('section', null, h('h3', null, 'What changes'), diff(textOf(policy), text)),
+        text !== null && text !== textOf(policy) && h('section', null, h('h3', null, 'Changes'), diff(textOf(policy), text)),
         h(
           'div',
           { class: 'actions' },
-          h('button', { type: 'submit', class: 'main', disabled: state.isBusy || text === null }, 'Put it in force'),
+          h('button', { type: 'submit', class: 'main', disabled: state.isBusy || text === null }, 'Apply policy'),
           text !== null &&
-            button('Read it again', () => {
+            button('Discard changes', () => {
               text = null;
               set({ problem: null, done: null });
               refresh();
             }),
         ),
       ),
-      h('p', { class: 'quiet' }, 'What somebody has or waits for, and may not any more, ends with the new policy. See ', h('a', { href: link('sessions') }, 'who is connected'), '.'),
+      h(
+        'p',
+        { class: 'quiet' },
+        'Applying a policy revokes the grants and cancels the waits that it no longer permits. See the ',
+        h('a', { href: link('sessions') }, 'active sessions'),
+        '.',
+      ),
     ],
   };
 }

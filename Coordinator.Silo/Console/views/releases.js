@@ -1,4 +1,4 @@
-// Releases of settings: what is out, for whom, how it goes; and who runs with which settings.
+// Shows settings rollouts with their targets and progress, and the settings revision that each instance uses.
 
 import { call, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -15,7 +15,7 @@ const KEYS_SHOWN = 3;
 export function releasesView({ refresh }) {
   let groups = 1;
   return {
-    title: 'Releases',
+    title: 'Rollouts',
     get everyMs() {
       return everyMsOf(groups, 2000);
     },
@@ -33,8 +33,8 @@ export function releasesView({ refresh }) {
     },
     draw: ({ releases, instances }) => [
       table(
-        'Releases',
-        ['Settings', 'Live for', 'How it goes', 'Released', ''],
+        'Rollouts',
+        ['Settings', 'Applies to', 'Progress', 'Started', ''],
         releases.map(release => ({
           key: release.prefix,
           cells: [
@@ -49,12 +49,12 @@ export function releasesView({ refresh }) {
               }),
           ],
         })),
-        'No settings have been released.',
+        'There are no rollouts.',
       ),
-      h('h2', null, 'Who runs with which settings'),
+      h('h2', null, 'Settings in use'),
       table(
         'Instances',
-        ['Follow', '#Instances', 'Labels', '#Settings of', 'Such as'],
+        ['Prefix', '#Instances', 'Labels', '#Revision', 'Example instances'],
         instances.map((same, i) => ({
           key: `${same.prefix} ${same.revision} ${i}`,
           cells: [
@@ -68,7 +68,7 @@ export function releasesView({ refresh }) {
               .join(', '),
           ],
         })),
-        'No instance that runs now follows settings.',
+        'No running instance is watching settings.',
       ),
     ],
   };
@@ -76,7 +76,7 @@ export function releasesView({ refresh }) {
 
 const below = (...text) => h('small', { class: 'below' }, text);
 
-/** What is out for some comes first: somebody has to decide about it. */
+/** Sorts partial rollouts first, because they need a decision. */
 const byState = (a, b) => (b.state === 'out') - (a.state === 'out') || b.at.localeCompare(a.at);
 
 const settingsOf = ({ prefix, keys }) => [
@@ -92,8 +92,8 @@ const settingsOf = ({ prefix, keys }) => [
 
 const liveFor = ({ state, first }) =>
   state === 'out'
-    ? [h('span', { class: 'state lead' }, first), below('first')]
-    : h('span', { class: 'state' }, state === 'published' ? 'all' : 'nobody');
+    ? [h('span', { class: 'state lead' }, first), below('first stage')]
+    : h('span', { class: 'state' }, state === 'published' ? 'all instances' : 'no instances');
 
 function progress({ id, state, first, reason }, instances) {
   if (state === 'dropped') return [h('span', { class: 'state warn' }, 'dropped'), below(reason)];
@@ -106,21 +106,21 @@ function progress({ id, state, first, reason }, instances) {
   const well = count(release => !release.onTrial && !release.problem);
   const trying = count(release => release.onTrial);
   return [
-    h('span', { class: `state ${well === all ? 'good' : ''}` }, `${number(well)} of ${number(all)} well`),
-    trying > 0 && below(`${number(trying)} in their first seconds`),
+    h('span', { class: `state ${well === all ? 'good' : ''}` }, `${number(well)} of ${number(all)} healthy`),
+    trying > 0 && below(`${number(trying)} in the trial period`),
   ];
 }
 
 const drop = release =>
   ask({
-    title: 'Drop this release?',
+    title: 'Drop this rollout?',
     body: [
       h(
         'p',
         null,
         release.state === 'out'
-          ? ['Instances with the label ', h('b', null, release.first), ' get back the settings that all others have.']
-          : 'All instances get back what these settings were before, but for those that somebody has changed since.',
+          ? ['Instances with the label ', h('b', null, release.first), ' return to the settings that the other instances use.']
+          : 'These settings return to their previous values on all instances, except for settings that have changed since the rollout.',
       ),
       h(
         'ul',
@@ -128,7 +128,7 @@ const drop = release =>
         release.keys.map(key => h('li', { key }, h('span', { class: 'name' }, key))),
       ),
     ],
-    confirm: 'Drop it',
+    confirm: 'Drop rollout',
     tone: 'danger',
     run: () => send('POST', 'v1/releases/drop', { prefix: release.prefix, id: release.id }),
   });

@@ -1,4 +1,4 @@
-// One session: what it holds, what it waits for and why, and how to end it.
+// Shows one session with its grants and waits, and lets the user close it.
 
 import { collectionOf, find, pathOf, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -30,15 +30,15 @@ export const sessionView = ({ parts: [id], refresh }) => ({
             ['Caller', session.caller],
             ['Age', duration(session.ageSeconds)],
             ['Time to live', duration(session.ttlSeconds)],
-            ['Ends without a keep-alive in', duration(session.remainingSeconds)],
+            ['Expires without a keep-alive in', duration(session.remainingSeconds)],
           ]),
           h(
             'section',
             null,
-            h('h2', null, 'Waits for'),
+            h('h2', null, 'Waiting for'),
             table(
-              'What it waits for',
-              ['Name', 'Held by', '#Waited', '#Gives up in'],
+              'Awaited resources',
+              ['Name', 'Held by', '#Waiting for', '#Times out in'],
               waitsFor.map(wait => ({
                 key: `${wait.kind}:${wait.name}`,
                 cells: [
@@ -48,55 +48,55 @@ export const sessionView = ({ parts: [id], refresh }) => ({
                   duration(wait.remainingSeconds),
                 ],
               })),
-              'Nothing.',
+              'The session is not waiting for any resource.',
             ),
             chain.length > 0 && waitGraph(chain, `session:${session.sessionId}`),
           ),
           h(
             'section',
             null,
-            h('h2', null, 'Holds'),
+            h('h2', null, 'Held resources'),
             table(
-              'What it holds',
+              'Held resources',
               ['Name', 'Kind', '#Token'],
               session.holdings.map(holding => ({
                 key: `${holding.kind}:${holding.name}:${holding.token}`,
                 cells: [resourceLink(holding), holding.kind, index(holding.token)],
               })),
-              'Nothing.',
+              'The session holds no resources.',
             ),
           ),
           h(
             'div',
             { class: 'actions' },
-            button('End this session…', () => end(session).then(refresh), {
+            button('Close session…', () => end(session).then(refresh), {
               tone: 'danger',
-              lacks: mayEndSession(session) ? null : "A session is its owner's; an operator can end it too.",
+              lacks: mayEndSession(session) ? null : 'Only the owner of the session or an operator can close it.',
             }),
           ),
         ]
-      : h('p', { class: 'answer' }, 'There is no such session, or none that you may see. It has ended, or its time to live has run out.'),
+      : h('p', { class: 'answer' }, 'The session was not found. It was closed, it expired, or you do not have permission to view it.'),
 });
 
 const end = session =>
   ask({
-    title: 'End this session?',
+    title: 'Close this session?',
     body: [
       h(
         'p',
         null,
         session.metadata || `Session ${session.sessionId}`,
-        ` loses all that it holds at once: ${plural(session.holdings.length, 'holding')}`,
+        ` immediately loses all its resources: ${plural(session.holdings.length, 'grant')}`,
         session.holdings.length > 0 && [
           ', ',
           joined(session.holdings.slice(0, 8).map(holding => h('b', { class: 'name' }, holding.name))),
           session.holdings.length > 8 && ' and more',
         ],
-        `. Keys that are bound to it are deleted, and it waits for nothing any more.`,
+        `. Keys that are bound to the session are deleted, and its waits are canceled.`,
       ),
-      h('p', null, 'Its program is not stopped. Only what checks fencing tokens refuses what it still writes.'),
+      h('p', null, 'The client process is not stopped. Only systems that check fencing tokens reject its later writes.'),
     ],
-    confirm: 'End it',
+    confirm: 'Close session',
     tone: 'danger',
     run: () => send('DELETE', `v1/sessions/${session.sessionId}`),
   });

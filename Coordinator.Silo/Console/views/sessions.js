@@ -1,4 +1,4 @@
-// Who is connected.
+// Lists the active sessions.
 
 import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -49,7 +49,7 @@ export function sessionsView({ query, refresh }) {
           type: 'search',
           value: typed,
           'aria-label': 'Filter',
-          placeholder: 'Part of a name, caller, lock or number',
+          placeholder: 'Filter by name, caller, lock or ID',
           onInput: event => {
             typed = event.target.value;
             change({ text: typed.trim() });
@@ -59,7 +59,7 @@ export function sessionsView({ query, refresh }) {
       groupPicker(groups, filter.group, group => change({ group }), hint),
       table(
         'Sessions',
-        ['Who', 'Caller', '#Age', '#Ends in', '#Locks', '#Waiting'],
+        ['Session', 'Caller', '#Age', '#Expires in', '#Locks', '#Waiting'],
         sessions.map(session => ({
           key: session.sessionId,
           class: session.waiting > 0 ? 'busy' : null,
@@ -72,7 +72,7 @@ export function sessionsView({ query, refresh }) {
             session.waiting > 0 ? h('b', null, number(session.waiting)) : h('span', { class: 'quiet' }, '0'),
           ],
         })),
-        filter.text ? 'No session fits the filter.' : 'Nobody has a session.',
+        filter.text ? 'No sessions match the filter.' : 'There are no sessions.',
       ),
       more &&
         showMore(() => {

@@ -1,4 +1,4 @@
-// Access tokens: who has one, a new one, and the end of one.
+// Lists, creates and revokes access tokens.
 
 import { call, read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -10,20 +10,20 @@ import { button, index, note, when } from '../parts/words.js';
 const DAY_SECONDS = 86400;
 
 export function tokensView({ redraw, refresh }) {
-  /** Told once: the cluster keeps only its hash. */
+  /** The token that was just created. It is shown only once, because the cluster stores only its hash. */
   let made = null;
   const create = async () => {
     const isMade = await ask({
       title: 'New access token',
       fields: [
-        { name: 'identity', title: 'For whom', required: true, hint: 'The name that the policy knows, such as shop-api.' },
-        { name: 'groups', title: 'Groups', hint: 'With commas between them.' },
-        { name: 'days', title: 'Ends after so many days', hint: 'Empty: never.' },
+        { name: 'identity', title: 'Identity', required: true, hint: 'The name used in the policy, such as shop-api.' },
+        { name: 'groups', title: 'Groups', hint: 'Separate groups with commas.' },
+        { name: 'days', title: 'Lifetime in days', hint: 'Leave empty for a token that never expires.' },
         { name: 'note', title: 'Note' },
       ],
-      confirm: 'Make it',
+      confirm: 'Create token',
       run: async ({ identity, groups, days, note: words }) => {
-        if (days.trim() && !(Number(days) > 0)) throw new Error(`“${days}” is no number of days.`);
+        if (days.trim() && !(Number(days) > 0)) throw new Error(`“${days}” is not a valid lifetime. Enter a positive number of days.`);
         made = await send('POST', 'v1/access/tokens', {
           identity,
           groups: groups
@@ -48,15 +48,15 @@ export function tokensView({ redraw, refresh }) {
       made &&
         note(
           'good',
-          'The token of ',
+          'Created a token for ',
           h('b', null, made.identity),
-          '. Copy it now: it is not shown again.',
+          '. Copy it now, because it is not shown again.',
           h('pre', { class: 'value', tabindex: 0, 'aria-label': 'Access token' }, made.token),
         ),
       h('div', { class: 'actions' }, button('New token…', create)),
       table(
         'Access tokens',
-        ['Of', 'Groups', 'Made', 'By', 'Ends', 'Note', '#Number', ''],
+        ['Identity', 'Groups', 'Created', 'Created by', 'Expires', 'Note', '#ID', ''],
         tokens.map(token => ({
           key: token.tokenId,
           cells: [
@@ -67,10 +67,10 @@ export function tokensView({ redraw, refresh }) {
             when(token.expiresAt) || 'never',
             token.note,
             index(token.tokenId),
-            h('span', { class: 'actions' }, button('End…', () => end(token).then(refresh), { tone: 'danger' })),
+            h('span', { class: 'actions' }, button('Revoke…', () => end(token).then(refresh), { tone: 'danger' })),
           ],
         })),
-        'There are none.',
+        'There are no access tokens.',
       ),
     ],
   };
@@ -87,9 +87,9 @@ async function readAll(signal) {
 
 const end = token =>
   ask({
-    title: 'End this token?',
-    body: h('p', null, 'Within ten seconds nobody gets in with the token of ', h('b', null, token.identity), ' any more, and connections that it has opened are closed.'),
-    confirm: 'End it',
+    title: 'Revoke this token?',
+    body: h('p', null, 'Within ten seconds, the servers reject this token of ', h('b', null, token.identity), ' and close the connections that use it.'),
+    confirm: 'Revoke token',
     tone: 'danger',
     run: () => call('DELETE', `v1/access/tokens/${token.tokenId}`, { body: '{}', headers: { 'Content-Type': 'application/json' } }),
   });

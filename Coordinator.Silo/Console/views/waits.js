@@ -1,4 +1,4 @@
-// Who waits for whom, everywhere.
+// Shows the wait graph of the whole cluster.
 
 import { h } from '../lib/dom.js';
 import { duration, number, plural } from '../lib/format.js';
@@ -16,32 +16,32 @@ export const waitsView = () => ({
   everyMs: 2000,
   async load(signal) {
     const inUse = groupsInUse((await readStatus(signal)).groups);
-    // To ask all groups wakes those that rest.
+    // Querying all groups wakes the idle ones, so poll less often in that case.
     this.everyMs = inUse ? 2000 : 30000;
     return loadWaits(signal, inUse ?? undefined);
   },
   draw({ resources, isPart }) {
-    if (resources.length === 0) return h('p', { class: 'empty' }, 'Nobody waits for anything.');
+    if (resources.length === 0) return h('p', { class: 'empty' }, 'No requests are waiting.');
     const drawn = [...resources].sort((one, other) => other.waiters.length - one.waiters.length).slice(0, DRAWN_MAX);
     const inCircle = graphOf(drawn).nodes.filter(node => node.cycle !== undefined && node.type === 'resource');
     return [
       inCircle.length > 0 &&
         note(
           'warn',
-          'A circle of waits: ',
+          'Circular wait: ',
           joined(inCircle.map(node => resourceLink(node.resource))),
-          '. It may be a deadlock, unless one of the programs does several things at once and lets go by itself.',
+          '. This may be a deadlock, unless one of the clients runs concurrent tasks and releases a resource.',
         ),
       (isPart || drawn.length < resources.length) &&
-        note('plain', `The picture has the ${drawn.length} names that most wait for${isPart ? ', of the first 500' : ''}.`),
+        note('plain', `The graph shows the ${drawn.length} resources with the most waiters${isPart ? ' among the first 500' : ''}.`),
       waitGraph(drawn),
       h(
         'section',
         null,
-        h('h2', null, 'Who keeps others waiting'),
+        h('h2', null, 'Root blockers'),
         table(
-          'Who keeps others waiting and waits for nothing',
-          ['Who', 'With', '#Held for', '#Waiting'],
+          'Holders that block others and are not waiting',
+          ['Holder', 'Resources', '#Held for', '#Waiting'],
           causesOf(resources)
             .slice(0, 50)
             .map(cause => ({
@@ -53,15 +53,15 @@ export const waitsView = () => ({
                 number(cause.waiting),
               ],
             })),
-          'All of them wait for something themselves.',
+          'Every holder is also waiting for a resource.',
         ),
       ),
       h(
         'section',
         null,
-        h('h2', null, 'What is waited for'),
+        h('h2', null, 'Resources with waiters'),
         table(
-          'What is waited for',
+          'Resources with waiters',
           ['Name', 'Held by', '#Waiting', '#Longest wait'],
           resources.map(resource => ({
             key: resourceId(resource),

@@ -33,16 +33,16 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         ILocator answer = page.Locator(".answer");
 
         await FindAsync(page, "orders/42");
-        await Expect(answer).ToContainTextAsync("worker-2 shipping has held it");
-        await Expect(answer).ToContainTextAsync("waiting too, for stock");
-        await Expect(answer).ToContainTextAsync("Behind it all: worker-1 recount has held stock");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Who waits, first in line first" })).ToContainTextAsync("api-1");
+        await Expect(answer).ToContainTextAsync("worker-2 shipping has held this resource");
+        await Expect(answer).ToContainTextAsync("The holder is waiting for stock");
+        await Expect(answer).ToContainTextAsync("Root blocker: worker-1 recount has held stock");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiters in queue order" })).ToContainTextAsync("api-1");
         await Expect(page.Locator(".graph .node.cause")).ToContainTextAsync("worker-1");
 
         await FindAsync(page, "RECOUNT");
         await Expect(page.GetByRole(AriaRole.Heading, new() { Level = 1 })).ToContainTextAsync("stock");
         await FindAsync(page, "worker-2");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "What it waits for" })).ToContainTextAsync("stock");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Awaited resources" })).ToContainTextAsync("stock");
     }
 
     [ChromiumFact]
@@ -50,12 +50,12 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
-        await page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Force release…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
         await Expect(dialog).ToContainTextAsync("orders/42 is held by worker-2");
-        await Expect(dialog).ToContainTextAsync("api-1 is next in line");
+        await Expect(dialog).ToContainTextAsync("api-1 is next in the queue");
         await dialog.GetByLabel("Reason").FillAsync("it hangs");
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Take it away" }).ClickAsync();
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Force release" }).ClickAsync();
         await Expect(page.Locator(".answer")).ToContainTextAsync("api-1");
         await Expect(dialog).ToHaveCountAsync(0);
 
@@ -75,7 +75,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
 
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/report"));
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
-        foreach (string action in new[] { "Ask to let go", "Take it away" })
+        foreach (string action in new[] { "Request release", "Force release" })
         {
             await page.GetByRole(AriaRole.Button, new() { Name = $"{action}…" }).First.ClickAsync();
             await Expect(dialog).ToContainTextAsync("report is held by reader-1 and reader-2 for");
@@ -84,7 +84,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             await dialog.Locator("button[type=submit]").ClickAsync();
             await Expect(dialog).ToHaveCountAsync(0);
         }
-        await Expect(page.Locator(".answer")).ToContainTextAsync("reader-3 has held it");
+        await Expect(page.Locator(".answer")).ToContainTextAsync("reader-3 has held this resource");
         await Expect(page.Locator(".answer")).Not.ToContainTextAsync("reader-1");
     }
 
@@ -103,7 +103,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(conflict.Locator(".removed")).ToContainTextAsync("red");
         Assert.Equal("red", (await _silo.SendAsync("GET", "/v1/config/app/colour")).Text);
 
-        await conflict.GetByRole(AriaRole.Button, new() { Name = "Go on with mine" }).ClickAsync();
+        await conflict.GetByRole(AriaRole.Button, new() { Name = "Keep my value" }).ClickAsync();
         await slow.GetByRole(AriaRole.Button, new() { Name = "Save over version 2" }).ClickAsync();
         await Expect(slow.Locator("pre.value")).ToHaveTextAsync("blue");
         await slow.GetByRole(AriaRole.Button, new() { Name = "Earlier versions" }).ClickAsync();
@@ -143,11 +143,11 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await page.GetByLabel("Access token").FillAsync(token);
         await page.Keyboard.PressAsync("Enter");
         await Expect(page.Locator(".answer")).ToHaveTextAsync("You are vera.");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "What you may do" })).ToContainTextAsync("observe");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Your permissions" })).ToContainTextAsync("observe");
 
         await GoAsync(page, "#/held/lock/orders%2F42");
         await Expect(page.Locator(".answer")).ToContainTextAsync("worker-2");
-        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" })).ToBeDisabledAsync();
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Force release…" })).ToBeDisabledAsync();
     }
 
     [ChromiumFact]
@@ -161,8 +161,8 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
 
         await page.EvaluateAsync("() => sessionStorage.setItem('coordinator.token', 'crd_abc…')");
         await page.ReloadAsync();
-        await page.GetByRole(AriaRole.Button, new() { Name = "Forget the access token" }).ClickAsync();
-        await Expect(page.Locator(".answer")).ToContainTextAsync("The silo asks nobody for rights");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Sign out" }).ClickAsync();
+        await Expect(page.Locator(".answer")).ToContainTextAsync("Access control is disabled");
     }
 
     [ChromiumFact]
@@ -174,13 +174,13 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await WaitAsync(first, new AcquireLock { Name = "report", Upgrade = true });
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/waits"));
         await Expect(page.Locator(".graph")).ToContainTextAsync("reader-2");
-        await Expect(page.Locator("main")).Not.ToContainTextAsync("circle");
+        await Expect(page.Locator("main")).Not.ToContainTextAsync("Circular wait");
 
         await AcquireAsync(first, "stock", "");
         await AcquireAsync(second, "orders/42", "");
         await WaitAsync(first, new AcquireLock { Name = "orders/42", Concurrent = true });
         await WaitAsync(second, new AcquireLock { Name = "stock", Concurrent = true });
-        await Expect(page.Locator(".note.warn")).ToContainTextAsync("It may be a deadlock");
+        await Expect(page.Locator(".note.warn")).ToContainTextAsync("This may be a deadlock");
     }
 
     [ChromiumFact]
@@ -191,7 +191,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await AcquireAsync(other, "stock", "mail report");
         IPage page = await chromium.OpenAsync(_silo.Address);
         await FindAsync(page, "mail");
-        ILocator found = page.GetByRole(AriaRole.Table, new() { Name = "Held or waited for" });
+        ILocator found = page.GetByRole(AriaRole.Table, new() { Name = "Matching resources" });
         await Expect(found).ToContainTextAsync("orders/1");
         await Expect(found).ToContainTextAsync("stock");
 
@@ -200,7 +200,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await FindAsync(page, "mail");
         await Expect(found).ToContainTextAsync("parcels/0");
         await page.GetByRole(AriaRole.Link, new() { Name = "see all" }).ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "What is held" })).ToContainTextAsync("stock");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Held resources" })).ToContainTextAsync("stock");
     }
 
     [ChromiumFact]
@@ -214,7 +214,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             await answered.Task;
             await route.AbortAsync();
         });
-        await page.GetByRole(AriaRole.Button, new() { Name = "Ask to let go…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Request release…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog), cancel = dialog.GetByRole(AriaRole.Button, new() { Name = "Cancel" });
         await dialog.GetByLabel("Reason").FillAsync("maintenance");
         await page.Keyboard.PressAsync("Enter");
@@ -222,7 +222,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await page.Keyboard.PressAsync("Escape");
         await page.Keyboard.PressAsync("Escape");
         answered.SetResult();
-        await Expect(dialog.GetByRole(AriaRole.Alert)).ToContainTextAsync("may or may not have been done");
+        await Expect(dialog.GetByRole(AriaRole.Alert)).ToContainTextAsync("may or may not have been applied");
         await cancel.ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
     }
@@ -247,10 +247,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             : route.ContinueAsync());
         await page.EvaluateAsync("token => sessionStorage.setItem('coordinator.token', token)", token);
         await page.ReloadAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("can't find out yet what you may do");
+        await Expect(page.Locator("main")).ToContainTextAsync("cannot determine your permissions yet");
 
         await GoAsync(page, "#/held");
-        await Expect(page.Locator("main")).ToContainTextAsync("You may not see this");
+        await Expect(page.Locator("main")).ToContainTextAsync("You do not have permission to view this page");
         isStarting = false;
         await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync("orders/99");
         await page.GetByRole(AriaRole.Button, new() { Name = "Show more" }).ClickAsync();
@@ -262,18 +262,18 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
-        await Expect(page.Locator("main")).ToContainTextAsync("Waiting now");
+        await Expect(page.Locator("main")).ToContainTextAsync("Current waits");
         await page.Keyboard.PressAsync("/");
         await page.Keyboard.TypeAsync("orders/42");
         await page.Keyboard.PressAsync("Enter");
         await Expect(page.Locator(".answer")).ToContainTextAsync("worker-2");
-        await TabToAsync(page, "Ask to let go…");
+        await TabToAsync(page, "Request release…");
         await page.Keyboard.PressAsync("Enter");
         await Expect(page.GetByLabel("Reason")).ToBeFocusedAsync();
         await page.Keyboard.TypeAsync("please");
         await page.Keyboard.PressAsync("Enter");
-        await Expect(page.Locator("main")).ToContainTextAsync("Asked to let go");
-        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Ask to let go…" })).ToBeFocusedAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("Release requested");
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Request release…" })).ToBeFocusedAsync();
     }
 
     [ChromiumFact]
@@ -297,7 +297,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held"));
         await GoAsync(page, "#/held/lock/orders%2F42");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Force release…" }).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(1);
         await page.GoBackAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
@@ -315,7 +315,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(sessions).Not.ToContainTextAsync("api-1");
         await Expect(sessions).ToContainTextAsync("worker-1");
         await page.GetByLabel("Filter", new() { Exact = true }).FillAsync("nobody");
-        await Expect(page.Locator("main")).ToContainTextAsync("No session fits the filter.");
+        await Expect(page.Locator("main")).ToContainTextAsync("No sessions match the filter.");
     }
 
     [ChromiumFact]

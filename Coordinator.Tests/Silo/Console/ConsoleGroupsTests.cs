@@ -48,7 +48,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     public async Task The_overview_asks_no_group_that_may_rest()
     {
         IPage page = await OpenAsync([Resting(0), InUse(1), Elsewhere(2)]);
-        await Expect(page.Locator("main")).ToContainTextAsync("Nobody waits for anything.");
+        await Expect(page.Locator("main")).ToContainTextAsync("No requests are waiting.");
         Assert.Equal(["1", "2"], _asked.Take(2));
     }
 
@@ -58,8 +58,8 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
         IPage page = await OpenAsync([.. Enumerable.Range(0, 33).Select(InUse)]);
         await Expect(page.Locator("main")).ToContainTextAsync("Many groups are in use");
         Assert.Empty(_asked);
-        await page.GetByRole(AriaRole.Link, new() { Name = "see who waits for whom" }).ClickAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("Nobody waits for anything.");
+        await page.GetByRole(AriaRole.Link, new() { Name = "View the wait graph" }).ClickAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("No requests are waiting.");
         Assert.Equal([""], _asked);
     }
 
@@ -67,14 +67,14 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     public async Task Groups_of_a_single_peer_are_not_said_to_go_on_without_it()
     {
         IPage page = await OpenAsync([.. Enumerable.Range(0, 2).Select(group => Group(group, new { peer = 1, state = "leader" }, voters: 1))]);
-        await Expect(page.Locator(".verdict")).ToContainTextAsync("One with a single peer stands still if that fails");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("A group with a single peer is unavailable while that peer is down");
     }
 
     [ChromiumFact]
     public async Task A_peer_is_added_on_a_silo_that_has_none()
     {
         IPage page = await OpenAsync([Group(0, new { peer = 4, state = "learner", silo = "silo-1" })], ["silo-1", "silo-2"]);
-        await AddPeerAsync(page, "Silo", ["silo-2"], "silo-2");
+        await AddPeerAsync(page, "Server", ["silo-2"], "silo-2");
     }
 
     [ChromiumFact]
@@ -98,13 +98,13 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
         await page.EvaluateAsync("() => { location.hash = '#/group/0'; }");
         await page.GetByRole(AriaRole.Button, new() { Name = "Add a peer…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
-        await Expect(dialog).ToContainTextAsync("What for");
+        await Expect(dialog).ToContainTextAsync("Role");
         Assert.Equal(suggestions, await dialog.Locator("datalist option").EvaluateAllAsync<string[]>("all => all.map(one => one.value)"));
         if (field is null)
             await Expect(dialog.Locator("input")).ToHaveCountAsync(0);
         else
             await dialog.GetByLabel(field).FillAsync(place);
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Add it" }).ClickAsync();
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Add peer" }).ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
         Assert.Equal(place, Assert.Single(_silo.Group.Administered, request => request.AddPeer is not null).AddPeer.Silo);
     }

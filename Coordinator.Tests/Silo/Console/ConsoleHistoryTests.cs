@@ -31,30 +31,30 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
     {
         await HoldAndForceAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
-        ILocator past = page.GetByRole(AriaRole.Table, new() { Name = "Who held it" });
+        ILocator past = page.GetByRole(AriaRole.Table, new() { Name = "Previous holders" });
         await Expect(past).ToContainTextAsync("worker-3");
-        await Expect(past).ToContainTextAsync("taken by operator");
+        await Expect(past).ToContainTextAsync("force-released by operator");
         await Expect(past).ToContainTextAsync(Shown(hoursAgo: 3));
         await Expect(past).ToContainTextAsync(Shown(hoursAgo: 2));
 
         await GoAsync(page, "#/key/app%2Fcolour");
-        await Expect(page.Locator(".facts")).ToContainTextAsync($"Changed{Shown(hoursAgo: 2)}");
+        await Expect(page.Locator(".facts")).ToContainTextAsync($"Modified{Shown(hoursAgo: 2)}");
 
         await GoAsync(page, "#/log");
         ILocator changes = page.GetByRole(AriaRole.Table, new() { Name = "Changes" });
         await Expect(changes).ToContainTextAsync("app/colour");
         await Expect(changes).ToContainTextAsync(Shown(hoursAgo: 2));
         await page.GetByRole(AriaRole.Button, new() { Name = "Last hour" }).ClickAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("No changes are noted here.");
+        await Expect(page.Locator("main")).ToContainTextAsync("No changes were recorded.");
 
-        await page.GetByRole(AriaRole.Link, new() { Name = "Held before" }).ClickAsync();
+        await page.GetByRole(AriaRole.Link, new() { Name = "Lock history" }).ClickAsync();
         await page.GetByLabel("From", new() { Exact = true }).FillAsync(Shown(hoursAgo: 3)[..16]);
         await page.GetByLabel("To", new() { Exact = true }).FillAsync(Shown(hoursAgo: 2)[..16]);
         await page.GetByRole(AriaRole.Button, new() { Name = "Show" }).ClickAsync();
         await Expect(past).ToContainTextAsync("orders/42");
         await page.GetByLabel("From", new() { Exact = true }).FillAsync("at night");
         await page.GetByRole(AriaRole.Button, new() { Name = "Show" }).ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Write a time");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Enter a past time");
     }
 
     [ChromiumFact]
@@ -66,11 +66,11 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
         await page.GetByRole(AriaRole.Button, new() { Name = "Roll back…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
         await dialog.GetByLabel("Revision or time").FillAsync("soon");
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Show what it changes" }).ClickAsync();
-        await Expect(dialog).ToContainTextAsync("no time that has been");
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Preview changes" }).ClickAsync();
+        await Expect(dialog).ToContainTextAsync("is not a revision or a past time");
         await dialog.GetByLabel("Revision or time").FillAsync(Shown(hoursAgo: 2)[..16]);
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Show what it changes" }).ClickAsync();
-        await Expect(dialog).ToContainTextAsync("To what was in force at");
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Preview changes" }).ClickAsync();
+        await Expect(dialog).ToContainTextAsync("Restores the values as of");
         await dialog.GetByRole(AriaRole.Button, new() { Name = "Roll back", Exact = true }).ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
         Assert.Equal("blue", (await _silo.SendAsync("GET", "/v1/config/app/colour")).Text);
@@ -84,32 +84,32 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
         await SignInAsync(page, OperatorToken);
         await page.GetByRole(AriaRole.Link, new() { Name = "Policy", Exact = true }).ClickAsync();
         await page.GetByLabel("Policy").FillAsync("""{"enabled":true,""");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Put it in force" }).ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("no JSON");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Apply policy" }).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("not valid JSON");
         await page.GetByLabel("Policy").FillAsync("""
             {"roles":[{"name":"night","grants":[{"permissions":["observe","force"],"prefix":""}]}],"bindings":[{"role":"night","identities":["vera"]}]}
             """);
-        await page.GetByRole(AriaRole.Button, new() { Name = "Put it in force" }).ClickAsync();
-        await Expect(page.Locator(".note.good")).ToContainTextAsync("Version 1 is in force.");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Apply policy" }).ClickAsync();
+        await Expect(page.Locator(".note.good")).ToContainTextAsync("Version 1 is active.");
 
         await page.GetByRole(AriaRole.Link, new() { Name = "Tokens", Exact = true }).ClickAsync();
         await page.GetByRole(AriaRole.Button, new() { Name = "New token…" }).ClickAsync();
-        await page.GetByLabel("For whom").FillAsync("vera");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Make it" }).ClickAsync();
+        await page.GetByLabel("Identity").FillAsync("vera");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Create token" }).ClickAsync();
         string token = await page.GetByLabel("Access token", new() { Exact = true }).InnerTextAsync();
         await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync("vera");
 
         IPage hers = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));
         await SignInAsync(hers, token);
         await hers.GetByRole(AriaRole.Link, new() { Name = "Log" }).ClickAsync();
-        await Expect(hers.GetByRole(AriaRole.Table, new() { Name = "Who held it" })).ToContainTextAsync("orders/42");
+        await Expect(hers.GetByRole(AriaRole.Table, new() { Name = "Previous holders" })).ToContainTextAsync("orders/42");
         await Expect(hers.GetByRole(AriaRole.Link, new() { Name = "Changes" })).ToHaveCountAsync(0);
         await hers.GetByRole(AriaRole.Link, new() { Name = "Forced releases" }).ClickAsync();
         await Expect(hers.GetByRole(AriaRole.Table)).ToContainTextAsync("worker-3");
 
-        await page.GetByRole(AriaRole.Button, new() { Name = "End…" }).ClickAsync();
-        await page.GetByRole(AriaRole.Button, new() { Name = "End it" }).ClickAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("There are none.");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Revoke…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Revoke token" }).ClickAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("There are no access tokens.");
     }
 
     /// <summary>From three hours ago until two hours ago.</summary>

@@ -50,10 +50,10 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await Expect(row).ToContainTextAsync("in 4 h 59 min");
         await Expect(row).ToContainTextAsync("failed");
         await Expect(row).ToContainTextAsync("shop-7f9c/worker-1");
-        await Expect(row.GetByRole(AriaRole.Img, new() { Name = "The last 2 runs: 1 succeeded, 1 failed" })).ToBeVisibleAsync();
+        await Expect(row.GetByRole(AriaRole.Img, new() { Name = "Last 2 runs: 1 succeeded, 1 failed" })).ToBeVisibleAsync();
 
         await page.GetByRole(AriaRole.Link, new() { Name = Billing }).ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "The last runs" })).ToContainTextAsync("no route to the mail server");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Recent runs" })).ToContainTextAsync("no route to the mail server");
     }
 
     [ChromiumFact]
@@ -64,7 +64,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
         await page.GetByRole(AriaRole.Link, new() { Name = "running for" }).ClickAsync();
         await Expect(page.Locator(".answer")).ToContainTextAsync("shop-7f9c/worker-1");
-        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" })).ToBeEnabledAsync();
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Force release…" })).ToBeEnabledAsync();
     }
 
     [ChromiumFact]
@@ -74,16 +74,16 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
         ILocator facts = page.Locator(".facts");
         await Expect(Button(page, "Remove…")).ToBeDisabledAsync();
-        await DoAsync(page, "Run now…", "Run it");
-        await Expect(facts).ToContainTextAsync("asked for");
-        await DoAsync(page, "Pause…", "Pause it");
+        await DoAsync(page, "Run now…", "Run job");
+        await Expect(facts).ToContainTextAsync("manual run requested");
+        await DoAsync(page, "Pause…", "Pause job");
         await Expect(facts).ToContainTextAsync("paused");
-        await DoAsync(page, "Resume…", "Resume it");
+        await DoAsync(page, "Resume…", "Resume job");
         await Expect(facts).Not.ToContainTextAsync("paused");
 
         _group.Log.End(_instance);
-        await DoAsync(page, "Remove…", "Remove it");
-        await Expect(page.Locator(".answer")).ToHaveTextAsync("There is no such job.");
+        await DoAsync(page, "Remove…", "Remove job");
+        await Expect(page.Locator(".answer")).ToHaveTextAsync("This job does not exist.");
     }
 
     [ChromiumFact]

@@ -32,13 +32,13 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await MakeAnewAsync("app/size", "20");
         await Button(page, "Save over version 1").ClickAsync();
         await Expect(page.Locator(".conflict .removed")).ToContainTextAsync("20");
-        await Expect(page.Locator("main")).ToContainTextAsync("Version 1 was stored while you edit.");
+        await Expect(page.Locator("main")).ToContainTextAsync("Version 1 was saved while you were editing.");
         await Button(page, "Cancel").ClickAsync();
 
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("20");
         await Button(page, "Delete…").ClickAsync();
         await MakeAnewAsync("app/size", "30");
-        await Button(page, "Delete it").ClickAsync();
+        await Button(page, "Delete key").ClickAsync();
         await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("not at the version or revision");
         Assert.Equal("30", await GetAsync("app/size"));
     }
@@ -54,7 +54,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         for (int i = 0; i < 2; i++)
         {
             await Button(page, "Save over version 1").ClickAsync();
-            await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Nothing was stored. Line 3: a comma or } is missing before \"Min\"");
+            await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The value was not saved. Line 3: a comma or } is missing before \"Min\"");
             Assert.Equal("\"", await page.EvaluateAsync<string>("() => getSelection().toString()"));
         }
         Assert.Equal("""{"Max":20}""", await GetAsync("app/limits"));
@@ -65,7 +65,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await Button(page, "Edit").ClickAsync();
         await page.GetByLabel("Value").FillAsync("[draft");
         await Button(page, "Save over version 2").ClickAsync();
-        await Button(page, "It is no JSON: store it").ClickAsync();
+        await Button(page, "Save anyway").ClickAsync();
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("[draft");
     }
 
@@ -96,10 +96,10 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await PutAsync("nodes/7", "10.0.0.7\r\n10.0.0.8\r\n", $"?sessionId={await _silo.CreateSessionAsync()}&bindSession=true");
         IPage page = await OpenAsync("nodes/7");
         await Button(page, "Delete…").ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("no roll-back brings it back");
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("a rollback cannot restore it");
         await Button(page, "Cancel").ClickAsync();
         await Button(page, "Edit").ClickAsync();
-        await Expect(page.Locator(".editor")).ToContainTextAsync("What you save stays when the session ends.");
+        await Expect(page.Locator(".editor")).ToContainTextAsync("the key outlives the session.");
         await Expect(page.GetByLabel("Value")).ToBeFocusedAsync();
         await page.GetByLabel("Value").FillAsync("10.0.0.7\n10.0.0.9\n");
         await Button(page, "Save over version 1").ClickAsync();
@@ -110,8 +110,8 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         page = await chromium.OpenAsync(new Uri(_silo.Address, "#/config"));
         await Button(page, "New key…").ClickAsync();
         await page.GetByLabel("Name").FillAsync("app/icon");
-        await Button(page, "Write its value").ClickAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("These bytes are no text.");
+        await Button(page, "Enter value").ClickAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("The value is binary and cannot be displayed.");
         await Expect(Button(page, "Edit")).ToBeDisabledAsync();
     }
 
@@ -135,7 +135,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         Assert.Equal("right", await GetAsync("logs/03"));
         dialog = await CompareAsync(page, revision);
         await Expect(dialog).ToContainTextAsync("Nothing to roll back");
-        await Button(dialog, "Good").ClickAsync();
+        await Button(dialog, "Close").ClickAsync();
 
         for (int i = 4; i <= 12; i++)
             await PutAsync($"logs/{i:00}", large);
@@ -160,7 +160,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await PutAsync("app/colour", "green");
         await Button(dialog, "Roll back").ClickAsync();
 
-        await Expect(dialog).ToContainTextAsync("The keys have changed since you looked.");
+        await Expect(dialog).ToContainTextAsync("The keys have changed since the preview.");
         await Expect(dialog).ToContainTextAsync("app/colour is deleted");
         Assert.Equal("11", await GetAsync("app/size"));
         await Button(dialog, "Roll back").ClickAsync();
@@ -180,13 +180,13 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await Expect(page.Locator("main")).ToContainTextAsync("sign in with an access token");
         await page.UnrouteAllAsync();
         await page.EvaluateAsync("() => { location.hash = '#/access'; }");
-        await Expect(page.Locator(".answer")).ToContainTextAsync("The silo asks nobody for rights");
+        await Expect(page.Locator(".answer")).ToContainTextAsync("Access control is disabled");
 
         await page.GoBackAsync();
         await Expect(page.GetByLabel("Value")).ToHaveValueAsync("11");
-        await Expect(page.Locator("main")).ToContainTextAsync("Version 2 was stored while you edit.");
+        await Expect(page.Locator("main")).ToContainTextAsync("Version 2 was saved while you were editing.");
         await Button(page, "Save over version 1").ClickAsync();
-        await Button(page, "Go on with mine").ClickAsync();
+        await Button(page, "Keep my value").ClickAsync();
         await Button(page, "Save over version 2").ClickAsync();
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("11");
         await page.ReloadAsync();
@@ -197,7 +197,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     {
         await Button(page, "Roll back…").ClickAsync();
         await page.GetByLabel("Revision").FillAsync($"{revision}");
-        await Button(page, "Show what it changes").ClickAsync();
+        await Button(page, "Preview changes").ClickAsync();
         await Expect(page.GetByLabel("Revision")).ToHaveCountAsync(0);
         return page.GetByRole(AriaRole.Dialog);
     }

@@ -23,11 +23,11 @@ public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup g
         ILocator row = page.GetByRole(AriaRole.Row, new() { Name = "shop/" }).First;
         await Expect(row).ToContainTextAsync("Shop/Items, Shop/Name");
         await Expect(row).ToContainTextAsync("canary");
-        await Expect(row).ToContainTextAsync("1 of 1 well");
+        await Expect(row).ToContainTextAsync("1 of 1 healthy");
         await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Instances" })).ToContainTextAsync("canary");
 
         await row.GetByRole(AriaRole.Button, new() { Name = "Drop…" }).ClickAsync();
-        await page.GetByRole(AriaRole.Button, new() { Name = "Drop it" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Drop rollout" }).ClickAsync();
 
         await Expect(row).ToContainTextAsync("dropped");
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shop/Shop/Items"))!.GetString());

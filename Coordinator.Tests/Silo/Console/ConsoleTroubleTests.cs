@@ -25,19 +25,19 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     {
         IPage page = await OpenAsync("#/");
         ILocator verdict = page.Locator(".verdict");
-        await Expect(verdict).ToContainTextAsync("All is well");
+        await Expect(verdict).ToContainTextAsync("Healthy.");
         // A dead process refuses connections; of a dead machine nothing comes.
         await page.RouteAsync("**/v1/**", route => isMute ? Task.CompletedTask : route.AbortAsync());
 
         await Expect(verdict).ToHaveClassAsync(Unknown());
-        await Expect(verdict).Not.ToContainTextAsync("All is well");
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The silo does not answer.");
+        await Expect(verdict).Not.ToContainTextAsync("Healthy.");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The server is not responding.");
         await Expect(page.GetByRole(AriaRole.Alert).GetByRole(AriaRole.Link, new() { Name = "b" })).ToHaveAttributeAsync("href", "http://b.example:7400/#/");
 
         await page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
         await ServeAsync(page);
         await page.ReloadAsync();
-        await Expect(verdict).ToContainTextAsync("All is well");
+        await Expect(verdict).ToContainTextAsync("Healthy.");
     }
 
     [ChromiumFact]
@@ -46,7 +46,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         object[] held = [Held("stock", "1", waits: "2", seconds: 30), Held("orders/42", "2", waits: "1", seconds: 20), Held("report", "3", waits: "4", seconds: 4000)];
         IPage page = await OpenAsync("#/", held: held);
         await Expect(page.Locator(".verdict")).ToHaveClassAsync(Warn());
-        await Expect(page.Locator(".note").First).ToContainTextAsync("They wait for each other: stock, orders/42");
+        await Expect(page.Locator(".note").First).ToContainTextAsync("Circular wait: stock, orders/42");
         await Expect(page.Locator(".note").Nth(1)).ToContainTextAsync("Waiting for 1 h 6 min: session-4, for report");
     }
 
@@ -60,7 +60,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         ];
         IPage page = await OpenAsync("#/", held: held);
         await Expect(page.Locator(".note")).ToContainTextAsync("Waiting for 1 h 6 min: session-4, for report");
-        await Expect(page.Locator("main")).Not.ToContainTextAsync("They wait for each other");
+        await Expect(page.Locator("main")).Not.ToContainTextAsync("Circular wait");
     }
 
     [ChromiumFact]
@@ -69,8 +69,8 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         IPage page = await OpenAsync("#/", warning: new { code = "DiskNearlyFull", detail = "1 GiB is free." });
         await Expect(page.Locator(".verdict")).ToHaveClassAsync(Warn());
         await Expect(page.Locator("main")).ToContainTextAsync("b: DiskNearlyFull 1 GiB is free.");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Silos" })).ToContainTextAsync("1.4.0+12345678");
-        await Expect(page.Locator("main")).ToContainTextAsync("The silos run different versions");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Servers" })).ToContainTextAsync("1.4.0+12345678");
+        await Expect(page.Locator("main")).ToContainTextAsync("The servers run different versions");
     }
 
     [ChromiumFact]
@@ -81,8 +81,8 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         await Expect(row).ToContainTextAsync("lost");
         await row.GetByRole(AriaRole.Button, new() { Name = "Replace…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
-        await Expect(dialog.GetByLabel("Silo")).ToHaveValueAsync("b");
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Replace it" }).ClickAsync();
+        await Expect(dialog.GetByLabel("Server")).ToHaveValueAsync("b");
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Replace peer" }).ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
         GrowGroup asked = Assert.Single(_silo.Group.Administered, request => request.AddPeer is not null).AddPeer;
         Assert.Equal((2, "b", false), (asked.Replaces, asked.Silo, asked.Learner));
@@ -99,7 +99,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
             foreach (string view in new[] { "", "held", "waits", "sessions" })
             {
                 await page.EvaluateAsync("view => { location.hash = `#/${view}`; }", view);
-                await Expect(page.Locator("main")).ToContainTextAsync(view == "sessions" ? "Nobody has a session." : "tenanttenant");
+                await Expect(page.Locator("main")).ToContainTextAsync(view == "sessions" ? "There are no sessions." : "tenanttenant");
                 Assert.InRange(await page.EvaluateAsync<int>("() => document.documentElement.scrollWidth"), 0, width);
                 Assert.InRange(await page.EvaluateAsync<int>("() => Math.max(0, ...[...document.querySelectorAll('tbody tr')].map(row => row.offsetHeight))"), 0, 300);
             }
