@@ -1,17 +1,17 @@
-# A silo with a PostgreSQL of its own, which keeps all in the volume:
+# A Coordinator server with a private PostgreSQL server. All data is stored in the volume:
 #
 #   docker run -p 127.0.0.1:8080:8080 -v coordinator:/data IMAGE
 #
-# It has a certificate and asks its callers for a token; when it is ready it prints how to get and use both. docs/containers.md
-# has the rest: an earlier image's volume, several silos, Kubernetes.
+# The server uses TLS and requires an access token. When it is ready, it prints how to get and use the certificate and
+# the token. See docs/containers.md for volumes of earlier images, multiple servers and Kubernetes.
 FROM mcr.microsoft.com/dotnet/sdk:10.0-noble AS build
 WORKDIR /source
 COPY . .
 RUN dotnet publish Coordinator.Silo -c Release --use-current-runtime --self-contained false -o /program
-# The options that hold where neither the environment nor the command line says otherwise.
+# Default options. Environment variables and command-line arguments override them.
 RUN cp appsettings.container.json /program/
 
-# A volume is opened by the PostgreSQL version that made it alone: both stay as they are.
+# Only the PostgreSQL version that created a volume can open it, so the base image and PostgreSQL versions are pinned.
 FROM mcr.microsoft.com/dotnet/aspnet:10.0-noble
 RUN mkdir -p /etc/postgresql-common \
     && echo "create_main_cluster = false" > /etc/postgresql-common/createcluster.conf \
@@ -21,13 +21,13 @@ RUN mkdir -p /etc/postgresql-common \
     && install -d -o 1654 -g 0 -m 775 /data
 WORKDIR /program
 COPY --from=build /program .
-# For whoever starts it as root, to take over a volume: see the file's head.
+# An entry point that runs as root to take ownership of a volume. See the comment in the script.
 COPY --chmod=755 deploy/container/own-volume /usr/local/bin/
 VOLUME /data
 EXPOSE 8080 7400 7500
-# The base image's user, and the group whose rights hold for whatever user a cluster chooses.
+# The base image's user. Group 0 keeps the volume writable if the orchestrator assigns another user.
 USER 1654:0
-# Swarm and others start what is unhealthy anew. That never helps a silo that waits for others, or has lost them: it is healthy when it has
-# served once, and then as long as it answers.
+# Swarm and other orchestrators restart unhealthy containers, which does not help a server that is waiting for other
+# servers. The server is therefore healthy once it has been ready, and stays healthy as long as it responds.
 HEALTHCHECK --start-period=24h --interval=10s --timeout=10s --retries=6 CMD ["dotnet", "Coordinator.Silo.dll", "health", "started"]
 ENTRYPOINT ["dotnet", "Coordinator.Silo.dll"]

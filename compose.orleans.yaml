@@ -1,8 +1,9 @@
-# Three Orleans silos that are encrypted and ask who calls, with a PostgreSQL for each of the three peers and one for the silos:
-# https://localhost:7401, 7402 and 7403. Any silo, or any peer's database, may be lost.
+# Three Orleans servers with TLS and authentication, at https://localhost:7401, 7402 and 7403. Each of the three peers
+# has its own PostgreSQL server, and a fourth stores the membership. The cluster tolerates the loss of any one server or
+# any one peer's database.
 #
-#   echo "COORDINATOR_SECRET=$(openssl rand -hex 24)" >> .env     # once, if compose.yaml has none there: the databases' password
-#   echo "COORDINATOR_TOKEN=$(openssl rand -hex 24)" >> .env      # once: the operator's token
+#   echo "COORDINATOR_SECRET=$(openssl rand -hex 24)" >> .env     # once, unless already set: the database password
+#   echo "COORDINATOR_TOKEN=$(openssl rand -hex 24)" >> .env      # once: the operator token
 #   docker compose -f compose.orleans.yaml up --build
 #
 #   docker compose -f compose.orleans.yaml cp silo1:/certificates/ca.pem .
@@ -24,7 +25,7 @@ x-options: &options
   Coordinator__AllowedHosts: silo1,silo2,silo3
   Coordinator__RequireAuthentication: "true"
   Coordinator__OperatorToken: ${COORDINATOR_TOKEN:?set it to at least 20 characters}
-  # The authority that the silos know each other by is beside it.
+  # The CA certificate that the servers use to authenticate each other is in the same directory.
   Coordinator__Certificate__File: /certificates/silo.pem
   ConnectionStrings__Coordinator: Host=postgres;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
   Coordinator__Orleans__Databases__peer1: Host=postgres1;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
@@ -43,10 +44,10 @@ x-postgres: &postgres
     retries: 30
 
 services:
-  # Makes an authority once, and at each start a certificate for the silos.
+  # Creates a certificate authority once, and a server certificate at each start.
   certificates:
     build: .
-    # In the one folder that the image gives to its user.
+    # /data is the only directory that the image's user owns.
     command: [certificates, /data, silo1, silo2, silo3]
     volumes: ["certificates:/data"]
     healthcheck: {disable: true}

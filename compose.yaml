@@ -1,14 +1,16 @@
-# Three silos, each with a PostgreSQL of its own that no other one reaches, on one machine: http://localhost:7401, 7402 and 7403.
-# compose.orleans.yaml has silos that are secured, and whose peers move when one is lost: take that one unless databases have to be apart.
+# Three servers on one machine, at http://localhost:7401, 7402 and 7403. Each server uses only its own PostgreSQL
+# server. Prefer compose.orleans.yaml unless the databases must be isolated. It secures the servers and moves the peers
+# of a failed server.
 #
-#   echo "COORDINATOR_SECRET=$(head -c 32 /dev/urandom | base64)" > .env     # once: the databases keep it as their password
+#   echo "COORDINATOR_SECRET=$(head -c 32 /dev/urandom | base64)" > .env     # once: also the database password
 #   docker compose up --build
 #
-# Who runs inside this network reaches a silo as http://silo1:7400 and so on; Url is where the silos send clients that come
-# from outside.
+# Clients inside this network use http://silo1:7400 and so on. Url is the address that the servers give to clients
+# outside the network.
 x-silo: &silo
   build: .
-  # The volumes of the first release are root's: the silo makes them its user's, and then runs as that.
+  # Root owns the volumes of the first release. own-volume transfers them to the image's user and then runs as that
+  # user.
   user: "0"
   entrypoint: [own-volume]
   restart: unless-stopped

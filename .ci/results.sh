@@ -1,19 +1,19 @@
-# Reads result files (.trx) of test runs, for .ci/run and ./verify. A test is named as such a file has it, one a line; of a
-# theory each case is one.
+# Functions that read test result files (.trx) for .ci/run and ./verify. Tests are listed one per line, with the names
+# from the result file. Each case of a theory counts as one test.
 
-# Those that ended so: Passed, Failed, NotExecuted.
+# Prints the tests with the given outcome: Passed, Failed or NotExecuted.
 tests_that() {
   local outcome=$1
   shift
   grep -hos "<UnitTestResult [^>]*outcome=\"$outcome\"" "$@" | sed 's/.* testName="\([^"]*\)".*/\1/' | sort -u
 }
 
-# The filter that runs just them; theories run whole.
+# Prints a filter that selects the tests on standard input. The filter selects all cases of a theory.
 filter_of() {
   sed 's/(.*//; s/^/FullyQualifiedName=/' | sort -u | paste -sd '|'
 }
 
-# What one said when it failed.
+# Prints the error output of a failed test.
 failure_of() {
   local test=$1
   shift
@@ -25,10 +25,10 @@ failure_of() {
     sed 's/<[^>]*>//g; s/&#x[DA];//g; s/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g; /^ *$/d; s/^/    /'
 }
 
-# Names them, and the command that runs just them.
+# Prints the failed tests from standard input and the command that reruns them.
 name_failed() {
   local tests
   tests=$(cat)
   printf 'Failed:\n%s\n' "$(sed 's/^/  /; s/&quot;/"/g' <<<"$tests")"
-  printf 'These alone: dotnet test Coordinator.sln --filter "%s"\n' "$(filter_of <<<"$tests")"
+  printf 'To rerun them: dotnet test Coordinator.sln --filter "%s"\n' "$(filter_of <<<"$tests")"
 }

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: coordinator
-description: "Coordinator: locks with fencing tokens, leases, elections and configuration, on a replicated log"
+description: "Coordinator: locks with fencing tokens, leases, elections and configuration on a replicated log"
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,62 +1,66 @@
-# Silos, a pod each. Any of them serves every request.
+# The number of servers, one per pod. Any server can handle any request.
 replicas: 3
 
 image:
-  # No public registry has it: docker build -t REGISTRY/coordinator .
+  # The image is not in a public registry. Build it with: docker build -t REGISTRY/coordinator .
   repository: coordinator
-  tag: "" # default: the chart's appVersion
+  tag: "" # Defaults to the chart's appVersion.
   pullPolicy: IfNotPresent
-  pullSecrets: [] # names
+  pullSecrets: [] # The names of image pull secrets.
 
 databases:
-  # Your own PostgreSQL servers: a secret with a connection string for each peer, and one for the silos themselves. An odd
-  # number of peers, each on a server of its own; without any, all peers are in the silos' database.
+  # To use your own PostgreSQL servers, name a secret with one connection string for each peer (peerKeys) and one for
+  # cluster membership (silosKey). Use an odd number of peers, each on its own PostgreSQL server. If peerKeys is empty,
+  # all peers use the membership database.
   existingSecret: ""
   silosKey: silos
   peerKeys: [peer1, peer2, peer3]
 
-  # Or servers that the CloudNativePG operator runs: one for each of peerKeys, and one for the silos.
+  # Alternatively, the CloudNativePG operator runs one PostgreSQL server for each of peerKeys and one for silosKey.
   cloudNativePg:
     enabled: false
-    imageName: "" # default: the operator's
+    imageName: "" # Defaults to the operator's image.
     storage:
       size: 20Gi
-      storageClass: "" # default: the cluster's
+      storageClass: "" # Defaults to the cluster's default storage class.
     resources: {}
 
 tls:
-  # A secret with tls.crt, tls.key and ca.crt, for the names that NOTES.txt tells, for servers and clients.
+  # A secret with tls.crt, tls.key and ca.crt. The certificate must cover the host names that NOTES.txt prints, and must
+  # allow both server and client authentication.
   existingSecret: ""
-  # Or one that cert-manager keeps; the issuer has to be an authority of your own (CA, Vault, …).
+  # Alternatively, cert-manager issues the certificate. The issuer must be a private authority, such as CA or Vault.
   certManager:
     issuer: ""
     issuerKind: Issuer
 
-# A secret with the token of whoever may do everything: 20 characters or more. Without a policy nobody else may administer.
+# A secret with the operator token, which has all permissions and must be at least 20 characters long. Without an access
+# policy, only the operator can administer the cluster.
 operatorToken:
   existingSecret: ""
   key: token
 
-# Further names by which the silos are called, such as that of an ingress: the certificate has to have them too.
+# Additional host names of the servers, such as that of an ingress. The certificate must include them too.
 allowedHosts: []
 
-# Any option of a silo, by its name below "Coordinator": {Groups: 16, "Backup:Folder": /backup}. docs/options.md lists them.
+# Server options by their name under "Coordinator", for example {Groups: 16, "Backup:Folder": /backup}. See
+# docs/options.md.
 options: {}
 
-# What the options may need: environment variables, volumes and mounts, as Kubernetes writes them.
+# Additional environment variables, volumes and mounts, in Kubernetes syntax.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# Of the pods, over what the chart sets: among it fsGroup 1654, by which the silo may write to mounted volumes, but not on OpenShift,
-# which chooses that group itself.
+# Overrides the chart's pod security context. The default includes fsGroup 1654, which lets the server write to mounted
+# volumes, except on OpenShift, which assigns the group itself.
 podSecurityContext: {}
 
 resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 2Gi}
 
-# Two silos on one node are lost together. "required": a silo without a node of its own waits for one.
+# Two servers on one node fail together. With "required", a pod stays pending until it can have its own node.
 antiAffinity: preferred
 nodeSelector: {}
 tolerations: []
@@ -68,11 +72,11 @@ service:
   port: 7400
   annotations: {}
 
-# For the Prometheus operator.
+# A ServiceMonitor for the Prometheus operator.
 serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # A secret with a token that may "observe".
+  # A secret with an access token that has the "observe" permission.
   tokenSecret: ""
   tokenKey: token

@@ -18,7 +18,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
-{{/* The names by which silos are called: through the service, and each by its own. */}}
+{{/* The host names of the servers: the names of the service and a wildcard for the individual pods. */}}
 {{- define "coordinator.hosts" -}}
 {{- $name := include "coordinator.name" . -}}
 {{- $domain := printf "%s.svc" .Release.Namespace -}}
@@ -29,13 +29,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "coordinator.certificateSecret" -}}
 {{- if .Values.tls.existingSecret }}{{ .Values.tls.existingSecret }}
 {{- else if .Values.tls.certManager.issuer }}{{ include "coordinator.name" . }}-certificate
-{{- else }}{{ fail "Set tls.existingSecret or tls.certManager.issuer: silos and their clients are encrypted. docs/containers.md has the commands." }}
+{{- else }}{{ fail "Set tls.existingSecret or tls.certManager.issuer. Connections to and between the servers require TLS. See docs/containers.md for the commands." }}
 {{- end }}
 {{- end }}
 
 {{/*
-A connection string: a key of the user's secret; or of a CloudNativePG cluster, whose password is in a file that is read for each new connection,
-so that another one needs no restart.
+A connection string, either from a key of the user's secret or for a CloudNativePG cluster. The CloudNativePG password
+is read from a file for each new connection, so a password change needs no restart.
 */}}
 {{- define "coordinator.connectionString" -}}
 {{- $root := index . 0 -}}
@@ -44,16 +44,17 @@ so that another one needs no restart.
 value: Host={{ include "coordinator.name" $root }}-{{ $key }}-rw;Database=coordinator;Username=coordinator;Passfile=/databases/{{ $key }}
 {{- else -}}
 valueFrom:
-  secretKeyRef: {name: {{ required "Set databases.existingSecret, or databases.cloudNativePg.enabled." $root.Values.databases.existingSecret }}, key: {{ $key }}}
+  secretKeyRef: {name: {{ required "Set databases.existingSecret or databases.cloudNativePg.enabled." $root.Values.databases.existingSecret }}, key: {{ $key }}}
 {{- end }}
 {{- end }}
 
-{{/* A pod that isn't ready counts for nothing, and must not keep a node from being drained. Kubernetes before 1.27 doesn't know that. */}}
+{{/* A pod that is not ready must not block a node drain. This policy requires Kubernetes 1.27 or later. */}}
 {{- define "coordinator.evictsUnhealthy" -}}
 {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}unhealthyPodEvictionPolicy: AlwaysAllow{{ end }}
 {{- end }}
 
-{{/* What the "restricted" Pod Security Standard asks for, and podSecurityContext over it. OpenShift chooses the group of volumes itself. */}}
+{{/* The settings that the "restricted" Pod Security Standard requires, overridden by podSecurityContext. OpenShift
+     assigns fsGroup itself. */}}
 {{- define "coordinator.podSecurity" -}}
 {{- $restricted := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- if not (.Capabilities.APIVersions.Has "security.openshift.io/v1") -}}

@@ -12,7 +12,7 @@ spec:
     {{- range splitList "," (include "coordinator.hosts" .) }}
     - {{ . | quote }}
     {{- end }}
-  # Between silos each is both.
+  # Each server is both a TLS client and a TLS server to the other servers.
   usages: [digital signature, server auth, client auth]
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   issuerRef:

@@ -11,14 +11,14 @@ metadata:
   name: {{ $name }}-{{ . }}
   labels: {{- include "coordinator.labels" $ | nindent 4 }}
   annotations:
-    # What is stored outlives the release: helm uninstall leaves it.
+    # helm uninstall keeps the database and its data.
     helm.sh/resource-policy: keep
 spec:
-  # One alone: the peers are each other's replicas, and a standby that lags would lose what was acknowledged.
+  # No standby. The peers replicate each other, and a failover to a lagging standby would lose acknowledged writes.
   instances: 1
-  # The budget below counts over all of them.
+  # The disruption budget below covers all databases together.
   enablePDB: false
-  # The silos' connections stay open for as long as they are let: waiting for them would only make the pause longer.
+  # The servers never close their connections voluntarily, so waiting for them would only extend the downtime.
   smartShutdownTimeout: 0
   {{- with $.Values.databases.cloudNativePg.imageName }}
   imageName: {{ . }}
@@ -42,7 +42,7 @@ spec:
   {{- with $.Values.databases.cloudNativePg.resources }}
   resources: {{- toYaml . | nindent 4 }}
   {{- end }}
-  # Whatever changes in it starts all servers anew.
+  # Any change to the affinity restarts all PostgreSQL servers.
   affinity:
     additionalPodAntiAffinity:
       preferredDuringSchedulingIgnoredDuringExecution:
@@ -61,8 +61,8 @@ metadata:
   name: {{ $name }}-databases
   labels: {{- include "coordinator.labels" . | nindent 4 }}
 spec:
-  # One at a time, the silos' own among them: without that no peer of a drained silo is started elsewhere, and with a second peer's database
-  # away the majority would be.
+  # Evict one database at a time, including the membership database. Without that database, the peers of a drained
+  # server cannot start elsewhere, and the loss of another peer's database would then cost the quorum.
   minAvailable: {{ sub (len $all) 1 }}
   {{- include "coordinator.evictsUnhealthy" . | nindent 2 }}
   selector:

@@ -20,12 +20,12 @@ spec:
       interval: {{ .Values.serviceMonitor.interval }}
       authorization:
         credentials:
-          name: {{ required "Set serviceMonitor.tokenSecret: silos ask Prometheus for a token." .Values.serviceMonitor.tokenSecret }}
+          name: {{ required "Set serviceMonitor.tokenSecret. Prometheus needs an access token to scrape the servers." .Values.serviceMonitor.tokenSecret }}
           key: {{ .Values.serviceMonitor.tokenKey }}
       tlsConfig:
         serverName: {{ include "coordinator.name" . }}
         ca: {secret: {name: {{ include "coordinator.certificateSecret" . }}, key: ca.crt}}
       relabelings:
-        # By this name the alerts in deploy/prometheus know them.
+        # The alerts in deploy/prometheus expect this job name.
         - {targetLabel: job, replacement: coordinator}
 {{- end }}

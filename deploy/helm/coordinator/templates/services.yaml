@@ -13,7 +13,7 @@ spec:
   ports:
     - {name: clients, port: {{ .Values.service.port }}, targetPort: clients}
 ---
-# Each silo by its own name: silos tell clients where a leader is.
+# Gives each server its own DNS name, which the servers use to direct clients to a leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -28,7 +28,7 @@ spec:
   ports:
     - {name: clients, port: 7400, targetPort: clients}
 ---
-# It may do nothing: a silo asks Kubernetes nothing.
+# The account has no permissions, because the servers do not call the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -9,7 +9,8 @@ spec:
   serviceName: {{ $name }}-silos
   selector:
     matchLabels: {{- include "coordinator.selector" . | nindent 6 }}
-  # They need no order to start. An upgrade takes one after the other, each when the one before is ready and has its peers.
+  # The servers can start in any order. An upgrade replaces one server at a time and waits until that server is ready
+  # and hosts its peers.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   minReadySeconds: 10
@@ -18,7 +19,8 @@ spec:
       labels: {{- include "coordinator.selector" . | nindent 8 }}
       {{- $annotations := .Values.podAnnotations | default dict }}
       {{- if and .Values.databases.existingSecret (not .Values.databases.cloudNativePg.enabled) }}
-      {{- /* Its connection strings are read at the start alone: "helm upgrade" starts the silos anew, one after the other, when it is another one. */}}
+      {{- /* Connection strings are read only at startup. This annotation makes "helm upgrade" restart the servers one
+             at a time when the secret has changed. */}}
       {{- with lookup "v1" "Secret" .Release.Namespace .Values.databases.existingSecret }}
       {{- $annotations = merge (dict "coordinator/databases" .metadata.resourceVersion) $annotations }}
       {{- end }}
@@ -30,7 +32,7 @@ spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A silo stops within 9 s.
+      # A server stops within 9 s.
       terminationGracePeriodSeconds: 30
       securityContext: {{- include "coordinator.podSecurity" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
@@ -96,7 +98,7 @@ spec:
             - name: Coordinator__Orleans__CertificateAuthority
               value: /certificates/ca.crt
             {{- if not .Values.tls.existingSecret }}
-            # The issuer may sign others' certificates too.
+            # The issuer may also sign certificates for other workloads, so accept only this name.
             - name: Coordinator__Orleans__CertificateNames
               value: {{ $name }}
             {{- end }}
@@ -110,7 +112,8 @@ spec:
               value: https://$(POD_NAME).{{ $name }}-silos.{{ .Release.Namespace }}.svc:7400
             - name: Coordinator__Orleans__Endpoint
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            # Kubernetes copies it from the node, from 1.35 on. Before, it is empty, and peers are spread over silos alone.
+            # Kubernetes 1.35 and later copy this label from the node. On earlier versions it is empty, and peers are
+            # spread across servers without regard to zones.
             - name: Coordinator__Orleans__Zone
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: ConnectionStrings__Coordinator
@@ -134,7 +137,7 @@ spec:
             httpGet: {path: /health/ready, port: clients, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
-          # Only for a process that has ceased to answer: a silo that is merely not ready is never helped by a restart.
+          # Restart only an unresponsive process. A restart does not help a server that is merely not ready.
           livenessProbe:
             httpGet: {path: /health/live, port: clients, scheme: HTTPS}
             initialDelaySeconds: 30
@@ -143,7 +146,7 @@ spec:
             failureThreshold: 6
           lifecycle:
             preStop:
-              # Until nobody is sent here any more.
+              # Wait until the service stops routing requests to this pod.
               exec: {command: [sleep, "3"]}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
@@ -158,7 +161,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        # Nothing that is missed: what is stored is in the databases.
+        # These volumes are disposable, because all durable state is in the databases.
         - {name: data, emptyDir: {}}
         - {name: temporary, emptyDir: {}}
         - name: certificates

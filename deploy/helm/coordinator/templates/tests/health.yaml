@@ -19,7 +19,7 @@ spec:
     {{- end }}
   {{- end }}
   containers:
-    # Ready, through the service, with a certificate that clients trust.
+    # Checks that the service is ready and presents a certificate that clients trust.
     - name: health
       image: {{ include "coordinator.image" . }}
       securityContext: {{- include "coordinator.containerSecurity" . | nindent 8 }}
