@@ -312,7 +312,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(4));
         Task<ConfigRevision> put = client.Configuration.PutAsync("k", "v");
         CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => put).WaitAsync(Patience);
-        Assert.Contains("over 65536 bytes", e.Message, StringComparison.Ordinal);
+        Assert.Contains("exceeds the limit of 65536 bytes", e.Message, StringComparison.Ordinal);
     }
 
     [Fact]

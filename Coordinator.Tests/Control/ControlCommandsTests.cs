@@ -620,7 +620,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         ControlResult refused = await Program.AskAsync("end-hold-back");
         Assert.Equal(2, refused.Code);
         Assert.Contains("may still be running", refused.Error, StringComparison.Ordinal);
-        Assert.Equal("Group 0 grants.\n", (await Program.AskAsync("end-hold-back", "--former-holders-stopped")).Output);
+        Assert.Equal("Group 0 is granting locks.\n", (await Program.AskAsync("end-hold-back", "--former-holders-stopped")).Output);
     }
 
     [Fact]

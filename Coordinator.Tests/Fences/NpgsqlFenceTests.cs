@@ -21,7 +21,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
 
         FenceRefusedException refused = await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(paused, "lost", isolation));
 
-        Assert.Equal("Token 33 of \"orders/42\" is refused: only 34 and above may write.", refused.Message);
+        Assert.Equal("Token 33 of \"orders/42\" is rejected: only tokens from 34 on are allowed to write.", refused.Message);
         Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(refused.InnerException).SqlState);
         Assert.Equal("shipped by 34", await StateAsync());
         await ShipAsync(next, "as often as it likes", isolation);

@@ -144,7 +144,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
             .WatchAsync(new Watch { Session = new ObserveSession { SessionId = session } }, _patience.Token).GetAsyncEnumerator();
         SessionNotices all = (await NextAsync(pages)).Session;
         Assert.Equal("l", Assert.Single(all.Holdings).Name);
-        // // Nothing has changed, so the next page is a progress notification and does not repeat the grants.
+        // Nothing has changed, so the next page is a progress notification and does not repeat the grants.
         Assert.Null((await NextAsync(pages)).Session);
 
         await Gateway.ExecuteAsync(new Command { ForceRelease = new ForceRelease { Name = "l" } }, CancellationToken.None);
@@ -282,7 +282,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     {
         PeerLoop before = Leader();
         PeerId to = Group.Peers.First(peer => peer != before).Peer;
-        // // Retry, because a leader abandons a transfer that takes longer than an election timeout.
+        // Retry, because a leader abandons a transfer that takes longer than an election timeout.
         do
         {
             before.Post(replica => replica.TransferLeadership(to));

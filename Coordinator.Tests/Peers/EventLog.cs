@@ -29,6 +29,6 @@ internal sealed class EventLog(ConcurrentDictionary<int, int> events) : ILoggerF
 
     public void Dispose()
     {
-        // // There are no resources to release.
+        // There are no resources to release.
     }
 }

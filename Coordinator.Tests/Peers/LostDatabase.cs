@@ -35,7 +35,7 @@ internal static class LostDatabase
     /// </param>
     public static async Task IsMadeUpForAsync(IPeersApart group, bool isAsked)
     {
-        // // In the second iteration, the quorum depends on the first replacement peer.
+        // In the second iteration, the quorum depends on the first replacement peer.
         foreach (string time in (string[])["once", "twice"])
         {
             long lost = await group.LoseAsync();
@@ -48,7 +48,7 @@ internal static class LostDatabase
             Assert.Equal(made ?? successor, successor);
             Assert.True(successor > 3, $"{successor} in the place of {lost}");
             Assert.Equal(time, await group.GetAsync());
-            // // Repeat the request after the replacement has completed.
+            // Repeat the request after the replacement has completed.
             if (isAsked)
                 Assert.Equal(made, await group.ReplaceAsync(lost, nonce));
         }

@@ -21,7 +21,7 @@ public sealed class LostPeerPolicyTests(PostgresServer server) : SiloMembershipS
         await Silos.LoseDatabaseAsync("a");
         await Silos.StartAsync("a");
         await NoticeAsync("a", "is lost");
-        // // Two of the three peers are gone, so no change may be made, regardless of how long that lasts.
+        // Two of the three peers are gone, so no change may be made, regardless of how long that lasts.
         for (int look = 0; look < 8; look++)
         {
             await Task.Delay(500);

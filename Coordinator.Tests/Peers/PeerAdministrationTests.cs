@@ -122,7 +122,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     [Fact]
     public async Task Addition_interrupted_by_a_stop_completes_after_the_next_start()
     {
-        // // No other membership change can proceed while this semaphore is held.
+        // No other membership change can proceed while this semaphore is held.
         await Group.Hosted.Changing.WaitAsync();
         try
         {
@@ -172,7 +172,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync(Remove(9))).Error);
 
         await UntilMembersAreAsync([1, 2, 3], []);
-        // // Neither the peer ID nor the operator's nonce can be reused.
+        // Neither the peer ID nor the operator's nonce can be reused.
         Assert.Equal(ErrorCode.PeerChangeRefused, (await AskAsync(Add(nonce, learner: false))).Error);
         Assert.Equal(5, await AddAsync(Guid.NewGuid(), learner: true));
     }
@@ -203,7 +203,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         long other = Group.Peers.Select(peer => peer.Peer.Value)
             .Single(id => id != stopped.Peer.Value && id != Group.Gateway.GetStatus().LeaderId);
 
-        // // Until this warning, the leader considers the stopped peer responsive.
+        // Until this warning, the leader considers the stopped peer responsive.
         await UntilAsync(() => _events.ContainsKey(FollowerSilent));
         ClusterAnswer refused = await AskAsync(Remove(other));
 

@@ -37,7 +37,7 @@ public sealed class RequestForwarderTests
         _isSuperseded = true;
         _requests.LeadershipChanged();
         ForwardedAnswer answer = await asked.WaitAsync(TimeSpan.FromSeconds(30));
-        // // The request may have been executed, so only its caller may retry it.
+        // The request may have been executed, so only its caller may retry it.
         Assert.Equal(ErrorCode.OutcomeUnknown, answer.Failure.Code);
         Assert.Single(_probes);
     }

@@ -42,7 +42,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             long session = await CreateSessionAsync(gateway);
             Assert.Equal(ErrorCode.GrantsHeldBack, (await AcquireAsync(gateway, session)).Result.Error);
 
-            // // Every silo reports when the grace period ends, and an operator can end it early.
+            // Every silo reports when the grace period ends, and an operator can end it early.
             await UntilHeldBackAsync(group, until => until - DateTimeOffset.UtcNow is { } left && left > TimeSpan.Zero && left <= HoldBack);
             Assert.Equal(ErrorCode.Ok, (await SilosInMemory.ExecuteAsync(gateway, new Command { EndHoldBack = new EndHoldBack() })).Result.Error);
             Assert.Equal(ErrorCode.Ok, (await AcquireAsync(gateway, session, requestId: 1)).Result.Error);
@@ -87,7 +87,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await _silos.StopAsync(SilosInMemory.Ids);
         _silos.Interfere = (_, _, _) => null;
 
-        // // The cluster has not had a leader yet, so the bootstrapping silo resumes when it is started with the same
+        // The cluster has not had a leader yet, so the bootstrapping silo resumes when it is started with the same
         // options.
         await _silos.StartAsync("a");
         Assert.Contains("--restore and the same files", await RefusedAsync("b", null), StringComparison.Ordinal);
@@ -108,7 +108,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await ReadAsync(0);
         await ReadAsync(1);
         await _silos.StopAsync(SilosInMemory.Ids);
-        // // A silo that no leader has reached may start with the same options. A majority has heard from a leader.
+        // A silo that no leader has reached may start with the same options. A majority has heard from a leader.
         List<string> refused = [];
         foreach (string silo in SilosInMemory.Ids)
         {
@@ -143,7 +143,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         Guid forgotten = await _silos.Joined("a").WaitAsync(Patience);
         await _silos.StopAsync(SilosInMemory.Ids);
         await _silos.LoseDatabaseAsync("a");
-        // // This time, another silo has joined and stored its peers before the bootstrapping silo loses its database
+        // This time, another silo has joined and stored its peers before the bootstrapping silo loses its database
         // again.
         _silos.Interfere = (own, _, request) =>
             own == "c" && request.Bootstrap is not null ? SilosInMemory.Failure(ErrorCode.NoQuorum) : null;
@@ -172,7 +172,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
         Assert.Contains("and restored nothing", refused.Message, StringComparison.Ordinal);
 
-        // // The silo is also rejected with an empty database, once it learns about the cluster from the other silos.
+        // The silo is also rejected with an empty database, once it learns about the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
         Assert.Contains("and restored nothing", await RefusedAsync("c", Files), StringComparison.Ordinal);
     }

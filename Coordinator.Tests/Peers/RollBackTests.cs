@@ -92,7 +92,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
             await KeepAsync(silo, "before");
         await _silos.StartAsync(SilosInMemory.Ids);
         await PutSomeAsync();
-        // // A peer that has not received these writes yet would lose nothing in the rollback.
+        // A peer that has not received these writes yet would lose nothing in the rollback.
         foreach (string silo in SilosInMemory.Ids)
             await UntilAsync(() => IsRemembered(silo), "the durability marker is current");
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -195,7 +195,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         Assert.Equal(last, await GetAsync(other, last));
         await PutSomeAsync(other);
 
-        // // Restore the current data, which must not raise a false alarm.
+        // Restore the current data, which must not raise a false alarm.
         await _silos.StopAsync(silo);
         await PutBackAsync(silo, "now");
         await File.WriteAllTextAsync(FileOf(silo), fileNow);

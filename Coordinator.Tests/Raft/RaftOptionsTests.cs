@@ -45,7 +45,7 @@ public sealed class RaftOptionsTests
 
         Assert.Equal(warned ? 1 : 0, options.Validate().Count);
         Assert.NotNull(new RawNode(options));
-        Assert.Equal(warned, traced.Any(line => line.Contains("0.8", StringComparison.Ordinal)));
+        Assert.Equal(warned, traced.Any(line => line.Contains("80%", StringComparison.Ordinal)));
     }
 
     [Fact]

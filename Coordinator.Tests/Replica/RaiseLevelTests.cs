@@ -47,7 +47,7 @@ public sealed class RaiseLevelTests
         long patienceUs = new ReplicaOptions().ElectionTimeoutUs + 1;
         CommandTicket raise = Raise();
         peer.Turn(machine => machine.Submit(raise), afterUs: patienceUs);
-        // // A newly elected leader waits, because the member may still respond.
+        // A newly elected leader waits, because the member may still respond.
         Assert.Empty(peer.Completed);
         peer.Turn(afterUs: patienceUs);
         CommandAnswer refused = Assert.Single(peer.Completed).Answer;
@@ -82,7 +82,7 @@ public sealed class RaiseLevelTests
     [Fact]
     public void Replica_stops_before_applying_a_raise_to_an_unsupported_level()
     {
-        // // The silo was downgraded to the previous version while the raise was in flight.
+        // The silo was downgraded to the previous version while the raise was in flight.
         var raise = new Entry(new Term(1), MachineUnderTest.FirstIndex, EntryType.Normal, Raise().Payload);
         var peer = new MachineUnderTest(
             new ConfState { Voters = [new(1), new(2)] }, OldProgram, FeatureLevels.First, stored: loaded => loaded with { Entries = [raise] });

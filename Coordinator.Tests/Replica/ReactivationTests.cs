@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Replica;
 /// <summary>Tests how a replica behaves after a write with an unknown outcome (rule 4).</summary>
 public sealed class ReactivationTests
 {
-    // // Another peer may have received the entry and may become the leader later. Only a different committed entry at
+    // Another peer may have received the entry and may become the leader later. Only a different committed entry at
     // the same index proves that the command did not take effect (Raft §5.4.2, figure 8).
     [Fact]
     public void Command_missing_from_the_log_of_the_new_leader_has_an_unknown_outcome()

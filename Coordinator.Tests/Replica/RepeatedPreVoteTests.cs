@@ -18,7 +18,7 @@ public sealed class RepeatedPreVoteTests
         Assert.Equal(1, Asked());
         Pass(Options.ElectionTicks - 1);
         Assert.Equal(4, Asked());
-        // // After that, a peer that cannot reach the others sends pre-votes only at the normal rate.
+        // After that, a peer that cannot reach the others sends pre-votes only at the normal rate.
         Pass(10 * Options.ElectionTicks);
         Assert.InRange(Asked(), 5, 10);
     }

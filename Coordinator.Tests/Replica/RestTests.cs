@@ -189,7 +189,7 @@ public sealed class RestTests
         }
 
         Assert.False(peer.Machine.IsQuiesced);
-        // // Without this message from the follower, the leader would stay quiesced and send nothing.
+        // Without this message from the follower, the leader would stay quiesced and send nothing.
         Assert.Single(peer.Sent, sent => sent is { AtRest: false, Message: { Type: MessageType.HeartbeatResp, Context.IsEmpty: true } } && sent.To == Three);
         peer.Sent.Clear();
         for (int i = 0; i < Options.ElectionTicks - 1; i++)

@@ -42,7 +42,7 @@ public sealed class SlowStorageTests
             peer.Turn(machine => machine.Submit(MachineUnderTest.Put("stuck")));
         peer.Sent.Clear();
         long budgetUs = options.StorageBudgetElections * options.ElectionTimeoutUs;
-        // // Either the log cannot be flushed, so epoch reads succeed but writes never complete, or the database does
+        // Either the log cannot be flushed, so epoch reads succeed but writes never complete, or the database does
         // not respond at all.
         List<(long AtUs, MessageType Type)> sent = Run(peer, options, 4 * budgetUs, answersReads: isWriting);
 

@@ -34,7 +34,7 @@ public sealed class StorageComparisonTests
         Assert.Equal(new StorageWitness(Mark(StoredEpoch, StoredWrite), Now), record);
         Assert.DoesNotContain(Sent(peer), sent => sent.Type != MessageType.StorageQuestion);
 
-        // // Once its epoch is in the marker file, the peer participates and processes the messages that arrived in the
+        // Once its epoch is in the marker file, the peer participates and processes the messages that arrived in the
         // meantime.
         peer.Turn(machine => machine.WitnessRecorded(record.Mark));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
@@ -133,7 +133,7 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated((StorageWitness?)null);
         peer.Turn();
-        // // Peer 3 left and peer 4 joined after the state that is stored here.
+        // Peer 3 left and peer 4 joined after the state that is stored here.
         Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((4L, MessageType.StorageQuestion), Sent(peer));
@@ -150,7 +150,7 @@ public sealed class StorageComparisonTests
         Answer(peer, 2, StoredEpoch + 4, StoredWrite);
         Answer(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
-        // // The database may be temporarily unavailable.
+        // The database may be temporarily unavailable.
         peer.Turn(machine => machine.EpochUnavailable(StoredEpoch));
         Assert.Equal(StoredEpoch, peer.Effects.ReadEpoch);
         peer.Turn(machine => machine.EpochRead(StoredEpoch, inRow));
@@ -236,7 +236,7 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.WriteEnded(write.Epoch, WriteOutcome.Committed));
         for (int i = 0; i < 50; i++)
             Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9, afterUs: Options.LazyCommitUs / 4);
-        // // This write promises nothing, so it does not cause the other peers to write either.
+        // This write promises nothing, so it does not cause the other peers to write either.
         Assert.Null(peer.TakeWrite());
         Assert.Equal(0, peer.Sent[^1].PromisedWriteSeq);
     }

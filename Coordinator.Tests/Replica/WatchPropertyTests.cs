@@ -27,7 +27,7 @@ public sealed class WatchPropertyTests
             compacted += run.Compacted;
             marks += run.Marks;
         });
-        // // The runs prove nothing unless they exercise each case often enough.
+        // The runs prove nothing unless they exercise each case often enough.
         Assert.True((told > 5_000 && compacted > 50 && marks > 500) || !TestSeeds.AreAll, $"{told} events delivered, {compacted} compactions, {marks} progress notifications");
     }
 
@@ -186,7 +186,7 @@ public sealed class WatchPropertyTests
             _peer.Turn(machine => machine.Forget(watcher.Ticket));
         }
 
-        // // A watch that is ahead of the replica starts a read round. The leader confirms the round, but the replica
+        // A watch that is ahead of the replica starts a read round. The leader confirms the round, but the replica
         // must still catch up.
         private void ReadPages(bool mayBeCompacted)
         {
@@ -205,13 +205,13 @@ public sealed class WatchPropertyTests
         {
             if (page.Error == ErrorCode.Compacted)
             {
-                // // Only a new watch, or a watch whose replica installed a snapshot, may find that revisions were
+                // Only a new watch, or a watch whose replica installed a snapshot, may find that revisions were
                 // compacted.
                 Assert.True(_hasSkipped && watcher.Position <= page.CompactedRevision, Where(watcher));
                 Compacted++;
                 watcher.Position = page.CompactedRevision + 1;
             }
-            // // A replica that does not catch up with its read round in time returns NoQuorum. The watch continues
+            // A replica that does not catch up with its read round in time returns NoQuorum. The watch continues
             // when it is resubmitted.
             else if (page.Error != ErrorCode.NoQuorum)
             {

@@ -147,7 +147,7 @@ public sealed class WatchTests
         _peer.CatchUp();
         Assert.True(_peer.Waits(ticket));
 
-        // // The next entry compacts this revision and is applied in the same turn.
+        // The next entry compacts this revision and is applied in the same turn.
         _peer.Put("a", "told");
         _peer.Commit(new Command { CompactConfig = new CompactConfig { Revision = 6 } });
         _peer.CatchUp();
@@ -160,7 +160,7 @@ public sealed class WatchTests
     [Fact]
     public void Waiting_watch_receives_events_that_are_compacted_immediately()
     {
-        // // Exceed the history limit, first with many revisions in one turn and then with a single revision.
+        // Exceed the history limit, first with many revisions in one turn and then with a single revision.
         string large = new('v', 1024 * 1024);
         WatchTicket key = _peer.Submit(WatchedPeer.Key("a", from: 1));
         WatchTicket prefix = _peer.Submit(WatchedPeer.Prefix("large/", from: 1));

@@ -52,8 +52,8 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Theory]
-    [InlineData("UPDATE coordinator.log_batch SET data = set_byte(data, 59, 0)", "table log_batch, peer 1/1, index 13: checksum")]
-    [InlineData("UPDATE coordinator.log_batch SET data = set_byte(data, 7, 11)", "table log_batch, peer 1/1, index 12: checksum")]
+    [InlineData("UPDATE coordinator.log_batch SET data = set_byte(data, 59, 0)", "table log_batch, peer 1/1, index 13: checksum mismatch")]
+    [InlineData("UPDATE coordinator.log_batch SET data = set_byte(data, 7, 11)", "table log_batch, peer 1/1, index 12: checksum mismatch")]
     [InlineData("UPDATE coordinator.log_batch SET data = set_byte(data, 28, 255)", "table log_batch, peer 1/1, index 12: entry missing from its row")]
     [InlineData("UPDATE coordinator.log_batch SET data = substring(data FOR 70)", "table log_batch, peer 1/1, index 14: entry missing from its row")]
     [InlineData("UPDATE coordinator.log_batch SET data = ''", "table log_batch, peer 1/1, index 12: entry missing from its row")]

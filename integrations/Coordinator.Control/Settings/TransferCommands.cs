@@ -103,7 +103,8 @@ internal static class TransferCommands
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
             if (files.Length == 1)
                 return read;
-            settings.AddRange(AsJson(read, $"The content of {file}"));
+            // The name must not end with the file name, because its extension selects the parser.
+            settings.AddRange(AsJson(read, $"{file} converted to JSON"));
         }
         // Merge the files through JSON, because one file may contain a whole object or list that another overrides in
         // part.

@@ -32,7 +32,7 @@ internal sealed class QuietRounds(World world, Prng random)
     public void Run()
     {
         int kind = random.Below(4);
-        // // With fewer than three voters, or with a lost voter, a crash costs more than one election.
+        // With fewer than three voters, or with a lost voter, a crash costs more than one election.
         bool isWhole = Voters().Count >= 3 && !Voters().Exists(peer => peer.IsLost);
         world.Trace.Add($"quiet round {kind}");
         if (kind == 0)
@@ -56,7 +56,7 @@ internal sealed class QuietRounds(World world, Prng random)
         long endUs = Events.NowUs + TtlUs;
         while (!Events.RunUntil(Events.NowUs + (TtlUs / MovesPerTtl), IsNothingDue))
         {
-            // // Allow for the log time that each leader change can lose: a little for a transfer, and an election for
+            // Allow for the log time that each leader change can lose: a little for a transfer, and an election for
             // a crash.
             endUs += crashes ? 3 * ElectionTimeoutUs : ElectionTimeoutUs / 10;
             if (Events.NowUs > endUs)
@@ -85,7 +85,7 @@ internal sealed class QuietRounds(World world, Prng random)
         Events.RunUntil(Events.NowUs + (10 * ElectionTimeoutUs), () => _prober.IsServed);
         world.Network.Mend();
         Await(() => _prober.IsServed, "no request was served after a majority restarted");
-        // // Retry, because leadership is not transferred to a voter that has not caught up yet.
+        // Retry, because leadership is not transferred to a voter that has not caught up yet.
         for (int tries = 0; world.Leader() != last && tries < 20; tries++)
         {
             HandOverTo(last);

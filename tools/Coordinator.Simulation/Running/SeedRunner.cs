@@ -66,7 +66,7 @@ internal static class SeedRunner
             }
         }
         PrintTable(total, output);
-        // // Use CPU time instead of wall-clock time, so that the figure is the same on a busy machine.
+        // Use CPU time instead of wall-clock time, so that the figure is the same on a busy machine.
         double minutes = (Environment.CpuUsage.TotalTime - before).TotalMinutes;
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,

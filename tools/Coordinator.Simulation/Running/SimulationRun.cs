@@ -68,7 +68,7 @@ internal static class SimulationRun
         }
         catch (Exception) when (bug.IsJudgedByHistoriesAlone)
         {
-            // // Regardless of the internal failure, check the histories that the clients have observed so far.
+            // Regardless of the internal failure, check the histories that the clients have observed so far.
             world.Invariants.AtEnd(world);
             throw;
         }
@@ -87,7 +87,7 @@ internal static class SimulationRun
         RequireRest(world);
         if (world.Scenario.Options.QuiesceElections > 0)
         {
-            // // Keep this stream name. A seed produces the same choices only while its streams keep their names.
+            // Keep this stream name. A seed produces the same choices only while its streams keep their names.
             new QuiescenceRounds(world, world.Scenario.StreamOf("RestingRounds")).Run();
             RequireRest(world);
         }

@@ -21,7 +21,7 @@ internal sealed partial class SimulatedDatabase
             reply =>
             {
                 void Execute() => TakeBack(key, epoch, acknowledgedWriteSeq, mark, earlier, reply);
-                // // An UPDATE waits for the row lock only if the last committed version of the row matches.
+                // An UPDATE waits for the row lock only if the last committed version of the row matches.
                 if (Find(key) is { } row && !(IsMine(row, epoch, earlier) && row.WriteSeq >= acknowledgedWriteSeq))
                     Execute();
                 else

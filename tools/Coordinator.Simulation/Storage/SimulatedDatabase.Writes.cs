@@ -39,7 +39,7 @@ internal sealed partial class SimulatedDatabase
             case WriteFate.UnknownLate:
                 happenings.Count(Happening.WriteUnknownLate);
                 Answer(answer, WriteOutcome.Unknown, sentDelay);
-                // // The write stays in a server buffer and executes after its client has given up.
+                // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
             case WriteFate.UnknownExecuted:
