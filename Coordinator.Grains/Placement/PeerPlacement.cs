@@ -2,7 +2,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Peers are placed by <see cref="PeerPlacementDirector"/>.</summary>
+/// <summary>The placement strategy for peers, which <see cref="PeerPlacementDirector"/> implements.</summary>
 [Serializable]
 public sealed class PeerPlacement : PlacementStrategy
 {

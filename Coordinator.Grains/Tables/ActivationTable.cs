@@ -10,7 +10,7 @@ namespace Coordinator.Grains.Orleans;
 /// </summary>
 internal sealed class ActivationTable(NpgsqlDataSource tables, string cluster) : IGrainDirectory
 {
-    // Whoever is first stays; whoever comes second is told who that is.
+    // The first registration wins, and later callers receive the existing row.
     public Task<GrainAddress?> Register(GrainAddress address) => QueryAsync(
         """
         INSERT INTO activation AS a (cluster, provider, grain, silo, activation) VALUES ($1, $2, $3, $4, $5)

@@ -1,20 +1,27 @@
 namespace Coordinator.Silo.Orleans;
 
-/// <summary>The Orleans host's part of the options.</summary>
+/// <summary>The options of the Orleans host.</summary>
 internal sealed record OrleansOptions : OrleansHostOptions
 {
-    /// <summary>Where clients reach this silo, which others tell them; null: where it listens.</summary>
+    /// <summary>The client URL that other silos publish for this silo, or null to use the listen address.</summary>
     public Uri? Url { get; init; }
 
-    /// <summary>Of the connections with other silos and with Orleans clients.</summary>
+    /// <summary>The TLS mode for connections with other silos and Orleans clients.</summary>
     public OrleansTlsMode Tls { get; init; }
 
-    /// <summary>PEM: who signs the certificates of the silos, and of Orleans clients; null: nobody does.</summary>
+    /// <summary>
+    /// The PEM file of the authority that signs the certificates of silos and Orleans clients, or null if there is
+    /// none.
+    /// </summary>
     public string? CertificateAuthority { get; init; }
 
-    /// <summary>A silo's certificate, or an Orleans client's, has to be for one of them; empty: for any name.</summary>
+    /// <summary>
+    /// The certificate of a silo or Orleans client must match one of these names. If empty, any name is accepted.
+    /// </summary>
     public IReadOnlyList<string> CertificateNames { get; init; } = [];
 
-    /// <summary>Private PostgreSQL servers on this machine for so many peers, one each, beside the silos' own; 0: none.</summary>
+    /// <summary>
+    /// The number of additional private PostgreSQL servers on this machine, one per peer, or 0 for none.
+    /// </summary>
     public required int PrivateDatabases { get; init; }
 }

@@ -17,7 +17,8 @@ internal static class OrleansStartup
         InstanceKeys? keys;
         try
         {
-            // The silo needs its tables before it looks for the others; and a database that cannot be used is found out here.
+            // The silo needs the Orleans tables to find other silos. Installing them also detects an unusable database
+            // early.
             await using NpgsqlDataSource tables = await OrleansHost.OpenTablesAsync(connectionString, loggers.CreateLogger("Coordinator"), cancellationToken);
             (secured, keys) = await AutomaticKeys.SecureAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
         }

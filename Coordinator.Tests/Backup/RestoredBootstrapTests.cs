@@ -6,7 +6,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Backup;
 
-/// <summary>What a founder decides of a cluster that is restored, and what each silo makes of its own files by that.</summary>
+/// <summary>
+/// Tests what the bootstrapping silo decides for a restored cluster, and how each silo builds its peers from that
+/// decision and its own snapshot files.
+/// </summary>
 public sealed class RestoredBootstrapTests
 {
     private const int Groups = 2;
@@ -15,7 +18,7 @@ public sealed class RestoredBootstrapTests
     private static readonly StoredSilo[] Silos = [.. "abc".Select(id => new StoredSilo($"{id}", Guid.NewGuid(), null))];
 
     [Fact]
-    public void Each_silo_makes_the_same_first_states_with_its_own_storage()
+    public void Every_silo_creates_the_same_initial_states_with_its_own_storage_ids()
     {
         ClusterBootstrap founded = Found(Restore());
         NewPeer[][] made = [.. Silos.Select(silo => RestoredBootstrap.PeersOf(founded, silo, Restore()).ToArray())];
@@ -36,7 +39,7 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void A_silo_that_is_listed_with_another_storage_has_no_part()
+    public void A_silo_is_listed_only_if_both_its_id_and_its_storage_id_match()
     {
         ClusterBootstrap founded = Found(Restore());
         Assert.All(Silos, silo => Assert.True(GroupBootstrap.Lists(founded, silo)));
@@ -45,30 +48,30 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void A_silo_that_would_make_another_state_makes_none()
+    public void A_silo_whose_files_produce_a_different_initial_state_fails_to_start()
     {
         GroupStartException refused = Assert.Throws<GroupStartException>(
             () => RestoredBootstrap.PeersOf(Found(Restore()), Silos[1], Restore("green")));
-        Assert.Contains("another first state of group 1", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("group 1 produced a different initial state", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void What_two_silos_are_to_restore_differently_is_said()
+    public void Differences_between_the_restore_options_of_two_silos_are_reported()
     {
         RestoreOrder own = Order(Restore());
         Assert.Null(RestoreAgreement.Between("c", Order(Restore()), own));
         Assert.Null(RestoreAgreement.Between("c", null, null));
-        Assert.Contains("Silo c is to restore nothing, this one group 0 of the file", RestoreAgreement.Between("c", null, own), StringComparison.Ordinal);
-        Assert.Contains("Silo c is to restore group 0", RestoreAgreement.Between("c", own, null), StringComparison.Ordinal);
-        Assert.Contains("Silo c is to restore group 1 of the file", Differs(Restore("green")), StringComparison.Ordinal);
-        Assert.Contains("with --floor 5, this one with --floor 0", Differs(Restore() with { Floor = 5 }), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore nothing, but this server is set to restore group 0 from the file", RestoreAgreement.Between("c", null, own), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore group 0", RestoreAgreement.Between("c", own, null), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore group 1 from the file", Differs(Restore("green")), StringComparison.Ordinal);
+        Assert.Contains("with --floor 5, but this server is set to restore with --floor 0", Differs(Restore() with { Floor = 5 }), StringComparison.Ordinal);
         Assert.Contains(
-            "with --hold-back 1.00:01:00, this one with --hold-back 00:00:07", Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
+            "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:00:07", Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
         string? Differs(ClusterRestore theirs) => RestoreAgreement.Between("c", Order(theirs), own);
     }
 
     [Fact]
-    public void Who_has_no_first_peer_to_make_needs_no_file()
+    public void A_silo_that_hosts_no_initial_peer_needs_no_snapshot_file()
     {
         ClusterBootstrap restored = Found(Restore());
         Assert.Null(RestoreAgreement.With(restored, own: null, isListed: false));
@@ -78,7 +81,7 @@ public sealed class RestoredBootstrapTests
         Assert.NotNull(RestoreAgreement.With(restored, Order(Restore("green")), isListed: false));
         var empty = new ClusterBootstrap { ClusterId = restored.ClusterId };
         Assert.Null(RestoreAgreement.With(empty, own: null, isListed: true));
-        Assert.Contains("has restored nothing", RestoreAgreement.With(empty, Order(Restore()), isListed: false), StringComparison.Ordinal);
+        Assert.Contains("and restored nothing", RestoreAgreement.With(empty, Order(Restore()), isListed: false), StringComparison.Ordinal);
     }
 
     private static ClusterBootstrap Found(ClusterRestore restore) =>
@@ -86,7 +89,8 @@ public sealed class RestoredBootstrapTests
 
     private static RestoreOrder Order(ClusterRestore restore) => RestoredBootstrap.OrderOf(restore)!;
 
-    /// <param name="colour">In group 1.</param>
+    /// <summary>Creates a restore of two groups.</summary>
+    /// <param name="colour">The value of the key in group 1.</param>
     private static ClusterRestore Restore(string colour = "blue") => new()
     {
         Files =

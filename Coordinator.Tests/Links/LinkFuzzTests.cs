@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Links;
 public sealed class LinkFuzzTests
 {
     [Fact]
-    public async Task Strangers_who_say_anything_are_refused_and_the_links_go_on()
+    public async Task Random_handshake_input_is_rejected_and_existing_links_keep_working()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
@@ -25,21 +25,21 @@ public sealed class LinkFuzzTests
             await stranger.SendBytesAsync(
                 Garbage(random, hello), isText ? WebSocketMessageType.Text : WebSocketMessageType.Binary);
             (LinkFrame? answer, _) = await stranger.ReceiveAsync();
-            // A change in the stranger's own challenge is none that matters; text that is none ends the WebSocket itself.
+            // A change within the caller's own challenge is harmless. Invalid text closes the WebSocket itself.
             Assert.True(answer?.Verdict is { Refusal: not LinkRefusal.Accepted } || answer?.Challenge is not null
                 || (isText && answer is null), $"{i}: {answer}");
         }
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 5));
         await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 1);
         Assert.Equal(["up a"], silos[1].Events);
-        Assert.DoesNotContain(silos[1].Log, line => line.Contains("failed in this silo", StringComparison.Ordinal));
+        Assert.DoesNotContain(silos[1].Log, line => line.Contains("failed with an internal error", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task Bytes_that_were_changed_on_their_way_never_become_a_message()
+    public async Task Bytes_corrupted_in_transit_never_become_a_message()
     {
         await using LinkedCluster cluster = new("a", "b");
-        // A message whose length was changed never ends.
+        // A message with a corrupted length never completes, so use a short timeout.
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
         Random random = new(2);
         int changed = 0;
@@ -67,7 +67,7 @@ public sealed class LinkFuzzTests
         Assert.All(silos[1].Received, item => Assert.Equal(
             EnvelopeSource.Describe(EnvelopeSource.Append(1, item.Envelope.Message.Index, 500)),
             EnvelopeSource.Describe(item.Envelope)));
-        await silos[1].LoggedAsync("seal does not fit");
+        await silos[1].LoggedAsync("failed HMAC verification");
     }
 
     private static byte[] Garbage(Random random, byte[] hello)

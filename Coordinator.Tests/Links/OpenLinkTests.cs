@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>What a caller who knows the secret may and may not say on an open link.</summary>
+/// <summary>Tests what an authenticated caller is allowed to send on an open link.</summary>
 public sealed class OpenLinkTests : IAsyncLifetime
 {
     private LinkedCluster _cluster = null!;
@@ -18,17 +18,17 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     public static TheoryData<string, LinkFrame[]> Nonsense => new()
     {
-        { "A frame Hello does not belong", [new LinkFrame { Hello = RawLink.Hello() }] },
-        { "A frame None does not belong", [new LinkFrame { CorrelationId = 1 }] },
-        { "not under way", [new LinkFrame { SnapshotChunk = new SnapshotChunk { Id = 1, Data = ByteString.CopyFrom(1) } }] },
+        { "Unexpected Hello frame", [new LinkFrame { Hello = RawLink.Hello() }] },
+        { "Unexpected None frame", [new LinkFrame { CorrelationId = 1 }] },
+        { "not in progress", [new LinkFrame { SnapshotChunk = new SnapshotChunk { Id = 1, Data = ByteString.CopyFrom(1) } }] },
         { "the limit is", [new LinkFrame { SnapshotBegin = new SnapshotBegin { Id = 1, Bytes = long.MaxValue } }] },
-        { "without an envelope", [new LinkFrame { SnapshotBegin = new SnapshotBegin { Id = 1, Bytes = 5 } }] },
-        { "carries no data", [new LinkFrame { Fragment = new Fragment { Id = 1 } }] },
+        { "without a valid envelope", [new LinkFrame { SnapshotBegin = new SnapshotBegin { Id = 1, Bytes = 5 } }] },
+        { "contains no data", [new LinkFrame { Fragment = new Fragment { Id = 1 } }] },
     };
 
     [Theory]
     [MemberData(nameof(Nonsense))]
-    public async Task Nonsense_ends_the_link_by_name_and_no_other(string because, LinkFrame[] frames)
+    public async Task An_invalid_frame_closes_only_its_own_link_and_the_reason_is_logged(string because, LinkFrame[] frames)
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         await a.SendSealedAsync(await OpenAsync(a), frames);
@@ -40,7 +40,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_message_is_good_once()
+    public async Task A_replayed_message_closes_the_link()
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         LinkHmac seal = await OpenAsync(a);
@@ -52,12 +52,12 @@ public sealed class OpenLinkTests : IAsyncLifetime
         await LinkedCluster.UntilAsync(() => _b.Received.Count == 1);
         await a.SendBytesAsync(message);
         await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
-        await _b.LoggedAsync("seal does not fit");
+        await _b.LoggedAsync("failed HMAC verification");
         Assert.Single(_b.Received);
     }
 
     [Fact]
-    public async Task What_the_other_side_said_cannot_be_handed_back_to_it()
+    public async Task A_message_reflected_to_its_sender_closes_the_link()
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         await OpenAsync(a);
@@ -65,7 +65,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
         Assert.NotEmpty(said);
         await a.SendBytesAsync(said);
         await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
-        await _b.LoggedAsync("seal does not fit");
+        await _b.LoggedAsync("failed HMAC verification");
     }
 
     private static async Task<(LinkedCluster Cluster, LinkedSilo B, LinkedSilo C)> StartAsync()

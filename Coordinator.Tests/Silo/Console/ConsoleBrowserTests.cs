@@ -5,8 +5,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What a user does in the console, in a real browser.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests user workflows in the console with a real browser.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -26,36 +26,36 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task One_Enter_leads_to_who_holds_it_and_who_is_behind_that()
+    public async Task A_search_leads_directly_to_the_holder_and_the_root_cause_of_the_wait()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
         ILocator answer = page.Locator(".answer");
 
         await FindAsync(page, "orders/42");
-        await Expect(answer).ToContainTextAsync("worker-2 shipping has held it");
-        await Expect(answer).ToContainTextAsync("waiting too, for stock");
-        await Expect(answer).ToContainTextAsync("Behind it all: worker-1 recount has held stock");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Who waits, first in line first" })).ToContainTextAsync("api-1");
+        await Expect(answer).ToContainTextAsync("worker-2 shipping has held this resource");
+        await Expect(answer).ToContainTextAsync("The holder is waiting for stock");
+        await Expect(answer).ToContainTextAsync("Root blocker: worker-1 recount has held stock");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiters in queue order" })).ToContainTextAsync("api-1");
         await Expect(page.Locator(".graph .node.cause")).ToContainTextAsync("worker-1");
 
         await FindAsync(page, "RECOUNT");
         await Expect(page.GetByRole(AriaRole.Heading, new() { Level = 1 })).ToContainTextAsync("stock");
         await FindAsync(page, "worker-2");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "What it waits for" })).ToContainTextAsync("stock");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Awaited resources" })).ToContainTextAsync("stock");
     }
 
     [ChromiumFact]
-    public async Task A_forced_release_says_who_loses_what_and_gives_it_to_the_next()
+    public async Task A_forced_release_names_the_affected_holder_and_grants_the_lock_to_the_next_waiter()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
-        await page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Force release…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
         await Expect(dialog).ToContainTextAsync("orders/42 is held by worker-2");
-        await Expect(dialog).ToContainTextAsync("api-1 is next in line");
+        await Expect(dialog).ToContainTextAsync("api-1 is next in the queue");
         await dialog.GetByLabel("Reason").FillAsync("it hangs");
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Take it away" }).ClickAsync();
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Force release" }).ClickAsync();
         await Expect(page.Locator(".answer")).ToContainTextAsync("api-1");
         await Expect(dialog).ToHaveCountAsync(0);
 
@@ -64,7 +64,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Who_was_granted_it_together_is_named_together_before_all_lose_it()
+    public async Task Holders_that_share_a_token_are_listed_together_before_all_of_them_are_released()
     {
         long writer = await CreateAsync("writer");
         await AcquireAsync(writer, "report", "");
@@ -75,7 +75,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
 
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/report"));
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
-        foreach (string action in new[] { "Ask to let go", "Take it away" })
+        foreach (string action in new[] { "Request release", "Force release" })
         {
             await page.GetByRole(AriaRole.Button, new() { Name = $"{action}…" }).First.ClickAsync();
             await Expect(dialog).ToContainTextAsync("report is held by reader-1 and reader-2 for");
@@ -84,12 +84,12 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             await dialog.Locator("button[type=submit]").ClickAsync();
             await Expect(dialog).ToHaveCountAsync(0);
         }
-        await Expect(page.Locator(".answer")).ToContainTextAsync("reader-3 has held it");
+        await Expect(page.Locator(".answer")).ToContainTextAsync("reader-3 has held this resource");
         await Expect(page.Locator(".answer")).Not.ToContainTextAsync("reader-1");
     }
 
     [ChromiumFact]
-    public async Task Of_two_editors_the_slower_one_overwrites_nothing_unseen()
+    public async Task A_concurrent_edit_shows_the_conflict_before_overwriting()
     {
         await PutAsync("app/colour", "green");
         IPage slow = await chromium.OpenAsync(new Uri(_silo.Address, "#/key/app%2Fcolour"));
@@ -103,7 +103,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(conflict.Locator(".removed")).ToContainTextAsync("red");
         Assert.Equal("red", (await _silo.SendAsync("GET", "/v1/config/app/colour")).Text);
 
-        await conflict.GetByRole(AriaRole.Button, new() { Name = "Go on with mine" }).ClickAsync();
+        await conflict.GetByRole(AriaRole.Button, new() { Name = "Keep my value" }).ClickAsync();
         await slow.GetByRole(AriaRole.Button, new() { Name = "Save over version 2" }).ClickAsync();
         await Expect(slow.Locator("pre.value")).ToHaveTextAsync("blue");
         await slow.GetByRole(AriaRole.Button, new() { Name = "Earlier versions" }).ClickAsync();
@@ -130,7 +130,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task With_rights_it_asks_for_a_token_and_offers_what_that_may()
+    public async Task With_an_access_policy_the_console_requests_a_token_and_enables_only_permitted_actions()
     {
         await HoldAsync();
         await SendAsOperatorAsync("PUT", "/v1/access", """
@@ -143,15 +143,15 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await page.GetByLabel("Access token").FillAsync(token);
         await page.Keyboard.PressAsync("Enter");
         await Expect(page.Locator(".answer")).ToHaveTextAsync("You are vera.");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "What you may do" })).ToContainTextAsync("observe");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Your permissions" })).ToContainTextAsync("observe");
 
         await GoAsync(page, "#/held/lock/orders%2F42");
         await Expect(page.Locator(".answer")).ToContainTextAsync("worker-2");
-        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" })).ToBeDisabledAsync();
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Force release…" })).ToBeDisabledAsync();
     }
 
     [ChromiumFact]
-    public async Task What_no_token_has_in_it_is_told_at_once_and_keeps_nobody_out()
+    public async Task An_invalid_character_in_a_token_is_reported_immediately_and_does_not_lock_the_user_out()
     {
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));
         await page.GetByLabel("Access token").FillAsync("crd_abc…");
@@ -161,12 +161,12 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
 
         await page.EvaluateAsync("() => sessionStorage.setItem('coordinator.token', 'crd_abc…')");
         await page.ReloadAsync();
-        await page.GetByRole(AriaRole.Button, new() { Name = "Forget the access token" }).ClickAsync();
-        await Expect(page.Locator(".answer")).ToContainTextAsync("The silo asks nobody for rights");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Sign out" }).ClickAsync();
+        await Expect(page.Locator(".answer")).ToContainTextAsync("Access control is disabled");
     }
 
     [ChromiumFact]
-    public async Task Only_who_waits_for_each_other_is_a_circle_and_that_may_be_a_deadlock()
+    public async Task Only_sessions_that_wait_for_each_other_are_shown_as_a_possible_deadlock()
     {
         long first = await CreateAsync("reader-1"), second = await CreateAsync("reader-2");
         foreach (long reader in new[] { first, second })
@@ -174,24 +174,24 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await WaitAsync(first, new AcquireLock { Name = "report", Upgrade = true });
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/waits"));
         await Expect(page.Locator(".graph")).ToContainTextAsync("reader-2");
-        await Expect(page.Locator("main")).Not.ToContainTextAsync("circle");
+        await Expect(page.Locator("main")).Not.ToContainTextAsync("Circular wait");
 
         await AcquireAsync(first, "stock", "");
         await AcquireAsync(second, "orders/42", "");
         await WaitAsync(first, new AcquireLock { Name = "orders/42", Concurrent = true });
         await WaitAsync(second, new AcquireLock { Name = "stock", Concurrent = true });
-        await Expect(page.Locator(".note.warn")).ToContainTextAsync("It may be a deadlock");
+        await Expect(page.Locator(".note.warn")).ToContainTextAsync("This may be a deadlock");
     }
 
     [ChromiumFact]
-    public async Task A_search_shows_all_that_it_finds_and_what_is_new_when_it_is_made_again()
+    public async Task A_search_shows_all_matches_and_includes_new_ones_when_repeated()
     {
         await AcquireAsync(await CreateAsync("mail-7"), "orders/1", "");
         long other = await CreateAsync("worker-2");
         await AcquireAsync(other, "stock", "mail report");
         IPage page = await chromium.OpenAsync(_silo.Address);
         await FindAsync(page, "mail");
-        ILocator found = page.GetByRole(AriaRole.Table, new() { Name = "Held or waited for" });
+        ILocator found = page.GetByRole(AriaRole.Table, new() { Name = "Matching resources" });
         await Expect(found).ToContainTextAsync("orders/1");
         await Expect(found).ToContainTextAsync("stock");
 
@@ -200,11 +200,11 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await FindAsync(page, "mail");
         await Expect(found).ToContainTextAsync("parcels/0");
         await page.GetByRole(AriaRole.Link, new() { Name = "see all" }).ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "What is held" })).ToContainTextAsync("stock");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Held resources" })).ToContainTextAsync("stock");
     }
 
     [ChromiumFact]
-    public async Task What_was_sent_cannot_be_cancelled_and_without_an_answer_may_be_done()
+    public async Task A_sent_action_cannot_be_canceled_and_reports_an_unknown_outcome_without_a_response()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
@@ -214,7 +214,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             await answered.Task;
             await route.AbortAsync();
         });
-        await page.GetByRole(AriaRole.Button, new() { Name = "Ask to let go…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Request release…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog), cancel = dialog.GetByRole(AriaRole.Button, new() { Name = "Cancel" });
         await dialog.GetByLabel("Reason").FillAsync("maintenance");
         await page.Keyboard.PressAsync("Enter");
@@ -222,13 +222,13 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await page.Keyboard.PressAsync("Escape");
         await page.Keyboard.PressAsync("Escape");
         answered.SetResult();
-        await Expect(dialog.GetByRole(AriaRole.Alert)).ToContainTextAsync("may or may not have been done");
+        await Expect(dialog.GetByRole(AriaRole.Alert)).ToContainTextAsync("may or may not have been applied");
         await cancel.ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
     }
 
     [ChromiumFact]
-    public async Task Once_the_silo_knows_what_somebody_may_do_he_sees_all_of_that()
+    public async Task The_console_shows_all_permitted_data_once_the_silo_can_report_the_permissions()
     {
         long session = await CreateAsync("worker-1");
         for (int i = 0; i < 100; i++)
@@ -247,10 +247,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             : route.ContinueAsync());
         await page.EvaluateAsync("token => sessionStorage.setItem('coordinator.token', token)", token);
         await page.ReloadAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("can't find out yet what you may do");
+        await Expect(page.Locator("main")).ToContainTextAsync("cannot determine your permissions yet");
 
         await GoAsync(page, "#/held");
-        await Expect(page.Locator("main")).ToContainTextAsync("You may not see this");
+        await Expect(page.Locator("main")).ToContainTextAsync("You do not have permission to view this page");
         isStarting = false;
         await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync("orders/99");
         await page.GetByRole(AriaRole.Button, new() { Name = "Show more" }).ClickAsync();
@@ -258,26 +258,26 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task The_keyboard_alone_is_enough()
+    public async Task The_console_can_be_operated_with_the_keyboard_alone()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
-        await Expect(page.Locator("main")).ToContainTextAsync("Waiting now");
+        await Expect(page.Locator("main")).ToContainTextAsync("Current waits");
         await page.Keyboard.PressAsync("/");
         await page.Keyboard.TypeAsync("orders/42");
         await page.Keyboard.PressAsync("Enter");
         await Expect(page.Locator(".answer")).ToContainTextAsync("worker-2");
-        await TabToAsync(page, "Ask to let go…");
+        await TabToAsync(page, "Request release…");
         await page.Keyboard.PressAsync("Enter");
         await Expect(page.GetByLabel("Reason")).ToBeFocusedAsync();
         await page.Keyboard.TypeAsync("please");
         await page.Keyboard.PressAsync("Enter");
-        await Expect(page.Locator("main")).ToContainTextAsync("Asked to let go");
-        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Ask to let go…" })).ToBeFocusedAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("Release requested");
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Request release…" })).ToBeFocusedAsync();
     }
 
     [ChromiumFact]
-    public async Task Arrow_keys_lead_into_a_list_and_through_it_without_a_tab_before()
+    public async Task Arrow_keys_enter_and_navigate_a_list_without_pressing_Tab_first()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held"));
@@ -292,12 +292,12 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_question_ends_with_the_page_that_it_was_asked_on()
+    public async Task A_dialog_closes_when_the_user_navigates_to_another_page()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held"));
         await GoAsync(page, "#/held/lock/orders%2F42");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Take it away…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Force release…" }).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(1);
         await page.GoBackAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
@@ -305,7 +305,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Sessions_are_filtered_by_what_is_known_of_them()
+    public async Task Sessions_can_be_filtered_by_their_details()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/sessions"));
@@ -315,11 +315,11 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(sessions).Not.ToContainTextAsync("api-1");
         await Expect(sessions).ToContainTextAsync("worker-1");
         await page.GetByLabel("Filter", new() { Exact = true }).FillAsync("nobody");
-        await Expect(page.Locator("main")).ToContainTextAsync("No session fits the filter.");
+        await Expect(page.Locator("main")).ToContainTextAsync("No sessions match the filter.");
     }
 
     [ChromiumFact]
-    public async Task A_filter_keeps_the_space_before_the_next_word()
+    public async Task A_filter_field_keeps_a_trailing_space_while_the_user_types()
     {
         long session = await CreateAsync("worker-1");
         foreach (string name in new[] { "nightly run", "stock" })
@@ -341,7 +341,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Whatever_waits_for_whatever_no_two_nodes_of_the_picture_overlap()
+    public async Task Nodes_of_the_wait_graph_never_overlap_for_random_graphs()
     {
         IPage page = await chromium.OpenAsync(_silo.Address);
         string overlaps = await page.EvaluateAsync<string>("""
@@ -383,10 +383,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
             if (await page.EvaluateAsync<string>("() => document.activeElement.textContent") == button)
                 return;
         }
-        Assert.Fail($"No number of tabs leads to \"{button}\".");
+        Assert.Fail($"The button \"{button}\" cannot be reached with the Tab key.");
     }
 
-    /// <summary>api-1 waits for worker-2, and that for worker-1.</summary>
+    /// <summary>Creates a chain in which api-1 waits for worker-2, which waits for worker-1.</summary>
     private async Task HoldAsync()
     {
         long first = await CreateAsync("worker-1"), second = await CreateAsync("worker-2"), third = await CreateAsync("api-1");
@@ -413,7 +413,9 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(value), ContentType = "text/plain" },
     });
 
-    /// <summary>As an operator: what strangers have ends when rights are switched on.</summary>
+    /// <summary>
+    /// Executes a command as an operator, because anonymous sessions end when access control is enabled.
+    /// </summary>
     private async Task<CommandResult> ExecuteAsync(Command command)
     {
         command.Identity = new Identity { Name = "operator", Operator = true };

@@ -5,8 +5,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What becomes of keys and their values when somebody changes them in the console.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests editing keys and their values in the console.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -23,7 +23,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_key_that_was_made_anew_is_neither_overwritten_nor_deleted_unseen()
+    public async Task A_recreated_key_is_neither_overwritten_nor_deleted_without_a_conflict()
     {
         await PutAsync("app/size", "10");
         IPage page = await OpenAsync("app/size");
@@ -32,19 +32,19 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await MakeAnewAsync("app/size", "20");
         await Button(page, "Save over version 1").ClickAsync();
         await Expect(page.Locator(".conflict .removed")).ToContainTextAsync("20");
-        await Expect(page.Locator("main")).ToContainTextAsync("Version 1 was stored while you edit.");
+        await Expect(page.Locator("main")).ToContainTextAsync("Version 1 was saved while you were editing.");
         await Button(page, "Cancel").ClickAsync();
 
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("20");
         await Button(page, "Delete…").ClickAsync();
         await MakeAnewAsync("app/size", "30");
-        await Button(page, "Delete it").ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("not at the version or revision");
+        await Button(page, "Delete key").ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("does not have the expected version or revision");
         Assert.Equal("30", await GetAsync("app/size"));
     }
 
     [ChromiumFact]
-    public async Task Broken_JSON_is_refused_with_its_line_and_what_only_looks_like_it_is_stored_by_who_says_so()
+    public async Task Invalid_JSON_is_rejected_with_its_line_number_unless_the_user_confirms_it_is_not_JSON()
     {
         await PutAsync("app/limits", """{"Max":20}""");
         IPage page = await OpenAsync("app/limits");
@@ -54,7 +54,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         for (int i = 0; i < 2; i++)
         {
             await Button(page, "Save over version 1").ClickAsync();
-            await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Nothing was stored. Line 3: a comma or } is missing before \"Min\"");
+            await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The value was not saved. Line 3: a comma or } is missing before \"Min\"");
             Assert.Equal("\"", await page.EvaluateAsync<string>("() => getSelection().toString()"));
         }
         Assert.Equal("""{"Max":20}""", await GetAsync("app/limits"));
@@ -65,12 +65,12 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await Button(page, "Edit").ClickAsync();
         await page.GetByLabel("Value").FillAsync("[draft");
         await Button(page, "Save over version 2").ClickAsync();
-        await Button(page, "It is no JSON: store it").ClickAsync();
+        await Button(page, "Save anyway").ClickAsync();
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("[draft");
     }
 
     [ChromiumFact]
-    public async Task Earlier_values_are_read_when_somebody_asks_for_them_and_each_once()
+    public async Task Earlier_values_are_read_only_on_request_and_only_once()
     {
         for (int i = 1; i <= 3; i++)
             await PutAsync("app/size", $"{i}0");
@@ -91,15 +91,15 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task The_editor_says_what_ends_with_a_session_and_leaves_alone_what_it_cannot_show()
+    public async Task The_editor_warns_about_session_bound_keys_and_does_not_edit_binary_values()
     {
         await PutAsync("nodes/7", "10.0.0.7\r\n10.0.0.8\r\n", $"?sessionId={await _silo.CreateSessionAsync()}&bindSession=true");
         IPage page = await OpenAsync("nodes/7");
         await Button(page, "Delete…").ClickAsync();
-        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("no roll-back brings it back");
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("a rollback cannot restore it");
         await Button(page, "Cancel").ClickAsync();
         await Button(page, "Edit").ClickAsync();
-        await Expect(page.Locator(".editor")).ToContainTextAsync("What you save stays when the session ends.");
+        await Expect(page.Locator(".editor")).ToContainTextAsync("the key outlives the session.");
         await Expect(page.GetByLabel("Value")).ToBeFocusedAsync();
         await page.GetByLabel("Value").FillAsync("10.0.0.7\n10.0.0.9\n");
         await Button(page, "Save over version 1").ClickAsync();
@@ -110,15 +110,15 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         page = await chromium.OpenAsync(new Uri(_silo.Address, "#/config"));
         await Button(page, "New key…").ClickAsync();
         await page.GetByLabel("Name").FillAsync("app/icon");
-        await Button(page, "Write its value").ClickAsync();
-        await Expect(page.Locator("main")).ToContainTextAsync("These bytes are no text.");
+        await Button(page, "Enter value").ClickAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("The value is binary and cannot be displayed.");
         await Expect(Button(page, "Edit")).ToBeDisabledAsync();
     }
 
     [ChromiumFact]
-    public async Task A_roll_back_is_offered_for_what_it_changes_however_many_keys_there_are()
+    public async Task A_rollback_is_offered_with_its_changes_regardless_of_the_number_of_keys()
     {
-        // A page of a listing has one of these, as two are over 1 MiB.
+        // A listing page holds only one of these values, because two exceed 1 MiB.
         string large = new('x', 600_000);
         for (int i = 1; i <= 3; i++)
             await PutAsync($"logs/{i:00}", large);
@@ -135,7 +135,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         Assert.Equal("right", await GetAsync("logs/03"));
         dialog = await CompareAsync(page, revision);
         await Expect(dialog).ToContainTextAsync("Nothing to roll back");
-        await Button(dialog, "Good").ClickAsync();
+        await Button(dialog, "Close").ClickAsync();
 
         for (int i = 4; i <= 12; i++)
             await PutAsync($"logs/{i:00}", large);
@@ -150,7 +150,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_roll_back_undoes_nothing_that_was_not_shown()
+    public async Task A_rollback_reverts_only_the_changes_that_were_shown()
     {
         long revision = await PutAsync("app/size", "10");
         await PutAsync("app/size", "11");
@@ -160,7 +160,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await PutAsync("app/colour", "green");
         await Button(dialog, "Roll back").ClickAsync();
 
-        await Expect(dialog).ToContainTextAsync("The keys have changed since you looked.");
+        await Expect(dialog).ToContainTextAsync("The keys have changed since the preview.");
         await Expect(dialog).ToContainTextAsync("app/colour is deleted");
         Assert.Equal("11", await GetAsync("app/size"));
         await Button(dialog, "Roll back").ClickAsync();
@@ -169,7 +169,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task What_was_typed_is_there_again_until_it_is_stored()
+    public async Task An_unsaved_draft_is_restored_until_it_is_saved()
     {
         await PutAsync("app/size", "10");
         IPage page = await OpenAsync("app/size");
@@ -180,13 +180,13 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await Expect(page.Locator("main")).ToContainTextAsync("sign in with an access token");
         await page.UnrouteAllAsync();
         await page.EvaluateAsync("() => { location.hash = '#/access'; }");
-        await Expect(page.Locator(".answer")).ToContainTextAsync("The silo asks nobody for rights");
+        await Expect(page.Locator(".answer")).ToContainTextAsync("Access control is disabled");
 
         await page.GoBackAsync();
         await Expect(page.GetByLabel("Value")).ToHaveValueAsync("11");
-        await Expect(page.Locator("main")).ToContainTextAsync("Version 2 was stored while you edit.");
+        await Expect(page.Locator("main")).ToContainTextAsync("Version 2 was saved while you were editing.");
         await Button(page, "Save over version 1").ClickAsync();
-        await Button(page, "Go on with mine").ClickAsync();
+        await Button(page, "Keep my value").ClickAsync();
         await Button(page, "Save over version 2").ClickAsync();
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("11");
         await page.ReloadAsync();
@@ -197,7 +197,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     {
         await Button(page, "Roll back…").ClickAsync();
         await page.GetByLabel("Revision").FillAsync($"{revision}");
-        await Button(page, "Show what it changes").ClickAsync();
+        await Button(page, "Preview changes").ClickAsync();
         await Expect(page.GetByLabel("Revision")).ToHaveCountAsync(0);
         return page.GetByRole(AriaRole.Dialog);
     }
@@ -210,7 +210,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
 
     private async Task<string> GetAsync(string key) => (await _silo.SendAsync("GET", $"/v1/config/{key}")).Text;
 
-    /// <summary>It is at version 1 again then.</summary>
+    /// <summary>Deletes and recreates a key, which resets it to version 1.</summary>
     private async Task MakeAnewAsync(string key, string value)
     {
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("DELETE", $"/v1/config/{key}")).Status);
@@ -219,7 +219,8 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
 
     private Task<long> PutAsync(string key, string value, string query = "") => PutAsync(key, Encoding.UTF8.GetBytes(value), query);
 
-    /// <returns>The revision that it is.</returns>
+    /// <summary>Writes a key.</summary>
+    /// <returns>The revision of the write.</returns>
     private async Task<long> PutAsync(string key, byte[] value, string query = "")
     {
         HttpAnswer answer = await _silo.SendAsync("PUT", $"/v1/config/{key}{query}", change: request =>

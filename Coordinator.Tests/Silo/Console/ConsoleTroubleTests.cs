@@ -6,8 +6,8 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>What the console says when something is wrong, of a silo that says what a test wants it to.</summary>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+/// <summary>Tests how the console reports problems, using a silo with scripted responses.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
@@ -21,37 +21,37 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     [ChromiumTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task When_the_silo_dies_nothing_is_green_and_the_page_leads_to_the_others(bool isMute)
+    public async Task When_the_silo_fails_the_page_shows_no_healthy_status_and_links_to_the_other_silos(bool isMute)
     {
         IPage page = await OpenAsync("#/");
         ILocator verdict = page.Locator(".verdict");
-        await Expect(verdict).ToContainTextAsync("All is well");
-        // A dead process refuses connections; of a dead machine nothing comes.
+        await Expect(verdict).ToContainTextAsync("Healthy.");
+        // A dead process rejects connections, whereas a dead machine does not respond at all.
         await page.RouteAsync("**/v1/**", route => isMute ? Task.CompletedTask : route.AbortAsync());
 
         await Expect(verdict).ToHaveClassAsync(Unknown());
-        await Expect(verdict).Not.ToContainTextAsync("All is well");
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The silo does not answer.");
+        await Expect(verdict).Not.ToContainTextAsync("Healthy.");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The server is not responding.");
         await Expect(page.GetByRole(AriaRole.Alert).GetByRole(AriaRole.Link, new() { Name = "b" })).ToHaveAttributeAsync("href", "http://b.example:7400/#/");
 
         await page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
         await ServeAsync(page);
         await page.ReloadAsync();
-        await Expect(verdict).ToContainTextAsync("All is well");
+        await Expect(verdict).ToContainTextAsync("Healthy.");
     }
 
     [ChromiumFact]
-    public async Task A_deadlock_and_a_very_long_wait_are_on_the_overview_which_is_not_green()
+    public async Task A_deadlock_and_a_very_long_wait_appear_as_warnings_on_the_overview()
     {
         object[] held = [Held("stock", "1", waits: "2", seconds: 30), Held("orders/42", "2", waits: "1", seconds: 20), Held("report", "3", waits: "4", seconds: 4000)];
         IPage page = await OpenAsync("#/", held: held);
         await Expect(page.Locator(".verdict")).ToHaveClassAsync(Warn());
-        await Expect(page.Locator(".note").First).ToContainTextAsync("They wait for each other: stock, orders/42");
+        await Expect(page.Locator(".note").First).ToContainTextAsync("Circular wait: stock, orders/42");
         await Expect(page.Locator(".note").Nth(1)).ToContainTextAsync("Waiting for 1 h 6 min: session-4, for report");
     }
 
     [ChromiumFact]
-    public async Task Who_leads_one_thing_and_would_lead_the_others_is_in_no_deadlock()
+    public async Task Leaders_that_campaign_for_each_others_elections_are_not_shown_as_deadlocked()
     {
         object[] held =
         [
@@ -60,36 +60,36 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         ];
         IPage page = await OpenAsync("#/", held: held);
         await Expect(page.Locator(".note")).ToContainTextAsync("Waiting for 1 h 6 min: session-4, for report");
-        await Expect(page.Locator("main")).Not.ToContainTextAsync("They wait for each other");
+        await Expect(page.Locator("main")).Not.ToContainTextAsync("Circular wait");
     }
 
     [ChromiumFact]
-    public async Task What_any_silo_warns_of_and_which_program_it_runs_is_on_the_overview_of_each()
+    public async Task The_overview_shows_the_warnings_and_versions_of_all_silos()
     {
         IPage page = await OpenAsync("#/", warning: new { code = "DiskNearlyFull", detail = "1 GiB is free." });
         await Expect(page.Locator(".verdict")).ToHaveClassAsync(Warn());
         await Expect(page.Locator("main")).ToContainTextAsync("b: DiskNearlyFull 1 GiB is free.");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Silos" })).ToContainTextAsync("1.4.0+12345678");
-        await Expect(page.Locator("main")).ToContainTextAsync("The silos run different versions");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Servers" })).ToContainTextAsync("1.4.0+12345678");
+        await Expect(page.Locator("main")).ToContainTextAsync("The servers run different versions");
     }
 
     [ChromiumFact]
-    public async Task A_lost_peer_is_replaced_where_it_was()
+    public async Task A_lost_peer_is_replaced_on_the_same_silo_by_default()
     {
         IPage page = await OpenAsync("#/group/0", peer2: "lost");
         ILocator row = page.GetByRole(AriaRole.Row).Filter(new() { HasText = "Peer 2" });
         await Expect(row).ToContainTextAsync("lost");
         await row.GetByRole(AriaRole.Button, new() { Name = "Replace…" }).ClickAsync();
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
-        await Expect(dialog.GetByLabel("Silo")).ToHaveValueAsync("b");
-        await dialog.GetByRole(AriaRole.Button, new() { Name = "Replace it" }).ClickAsync();
+        await Expect(dialog.GetByLabel("Server")).ToHaveValueAsync("b");
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Replace peer" }).ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
         GrowGroup asked = Assert.Single(_silo.Group.Administered, request => request.AddPeer is not null).AddPeer;
         Assert.Equal((2, "b", false), (asked.Replaces, asked.Silo, asked.Learner));
     }
 
     [ChromiumFact]
-    public async Task However_long_a_name_is_the_page_keeps_its_shape()
+    public async Task Very_long_names_do_not_break_the_page_layout()
     {
         string name = string.Concat(Enumerable.Repeat("tenant", 100));
         foreach (int width in new[] { 1280, 390 })
@@ -99,7 +99,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
             foreach (string view in new[] { "", "held", "waits", "sessions" })
             {
                 await page.EvaluateAsync("view => { location.hash = `#/${view}`; }", view);
-                await Expect(page.Locator("main")).ToContainTextAsync(view == "sessions" ? "Nobody has a session." : "tenanttenant");
+                await Expect(page.Locator("main")).ToContainTextAsync(view == "sessions" ? "There are no sessions." : "tenanttenant");
                 Assert.InRange(await page.EvaluateAsync<int>("() => document.documentElement.scrollWidth"), 0, width);
                 Assert.InRange(await page.EvaluateAsync<int>("() => Math.max(0, ...[...document.querySelectorAll('tbody tr')].map(row => row.offsetHeight))"), 0, 300);
             }
@@ -110,7 +110,7 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     [InlineData(1280)]
     [InlineData(700)]
     [InlineData(390)]
-    public async Task The_end_of_the_picture_is_in_sight_where_the_culprit_stands(int width)
+    public async Task The_root_cause_at_the_end_of_the_wait_graph_is_visible(int width)
     {
         object[] held = [.. Enumerable.Range(1, 6).Select(i => Held($"a lock with a rather long name {i}", $"{i}", waits: $"{i + 1}", seconds: 10))];
         IPage page = await OpenAsync("#/waits", held: held);
@@ -141,7 +141,9 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
         return page;
     }
 
-    /// <summary>Silos a and b, of which a is asked, with a peer of the one group each.</summary>
+    /// <summary>
+    /// Serves the status of silos a and b, which each have a peer of the only group. The page is connected to a.
+    /// </summary>
     private static async Task ServeAsync(IPage page, object[]? held = null, object? warning = null, string peer2 = "follower")
     {
         var group = new

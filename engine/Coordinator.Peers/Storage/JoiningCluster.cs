@@ -1,4 +1,4 @@
 namespace Coordinator.Grains.Storage;
 
-/// <summary>A database that is a silo's and takes part in a cluster from here on.</summary>
+/// <summary>The data to store when a silo's database joins a cluster.</summary>
 internal sealed record JoiningCluster(Guid ClusterId, int Groups, StoredSilo Silo);

@@ -21,9 +21,10 @@ internal interface IJwtReader
                 "HttpInterfaceOptions.Jwt is set, but the application does not reference the Coordinator.Silo package, which validates the tokens. "
                 + "Add that package, or use the application's own authentication with MapCoordinator().RequireAuthorization().");
 
-    /// <summary>Three parts; no other token has them.</summary>
+    /// <summary>Returns whether the token has the three parts of a JWT. No other kind of token has them.</summary>
     static bool IsJwt(string token) => token.AsSpan().Count('.') == 2;
 
-    /// <returns>The caller, or why there is none.</returns>
+    /// <summary>Validates a token.</summary>
+    /// <returns>The caller, or an error code and message.</returns>
     Task<(Caller? Caller, ErrorCode Error, string Message)> ReadAsync(string token, string address, CancellationToken abandoned);
 }

@@ -20,8 +20,8 @@ using Orleans.Runtime.MembershipService.SiloMetadata;
 namespace Coordinator.Silo.Hosts;
 
 /// <summary>
-/// A silo of an Orleans cluster that this program has for itself. Answers HTTP from the beginning, and native clients
-/// as soon as the groups are found.
+/// Hosts peers in a silo of a dedicated Orleans cluster. HTTP is served from the start, and native clients are served
+/// once the cluster is bootstrapped.
 /// </summary>
 internal sealed class OrleansHost : SiloHost
 {
@@ -50,7 +50,7 @@ internal sealed class OrleansHost : SiloHost
 
     public IServiceProvider Services => _host.Services;
 
-    /// <summary>The cluster's id, as soon as that is known.</summary>
+    /// <summary>Completes with the cluster id when it is known.</summary>
     public Task<Guid> Founded => _groups.Founded;
 
     public override bool IsReady => _groups.IsReady;
@@ -121,8 +121,8 @@ internal sealed class OrleansHost : SiloHost
     }
 
     /// <summary>
-    /// While PostgreSQL starts, this process has nothing to do: it makes a host that is never started, so that the code is
-    /// compiled by the time that the real one is made.
+    /// Builds a host that is never started while the process waits for PostgreSQL, so that the code is already
+    /// JIT-compiled for the real host.
     /// </summary>
     public static async Task WarmUpAsync(ServerOptions options, OrleansHostOptions orleans)
     {
@@ -144,7 +144,7 @@ internal sealed class OrleansHost : SiloHost
         }
         finally
         {
-            // Also of a silo that did not come to its start.
+            // Dispose of the groups even if the silo never started.
             await _groups.DisposeAsync();
             await _following;
             if (_host is IAsyncDisposable host)
@@ -179,10 +179,9 @@ internal sealed class OrleansHost : SiloHost
             .Select(fault => ToStartupException(fault, connectionString)).FirstOrDefault(explained => explained is not null)
         ?? new StartupException(
             ExitCode.AddressUnavailable,
-            $"The silo cannot be started at {place}: {e.Message} "
-            + "(options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
+            $"Cannot start the Orleans silo at {place}: {e.Message} (options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
 
-    /// <summary>The exception and all that caused it.</summary>
+    /// <summary>Returns the exception and all of its inner exceptions.</summary>
     private static IEnumerable<Exception> Faults(Exception e) => e switch
     {
         AggregateException many => many.InnerExceptions.SelectMany(Faults),
@@ -196,9 +195,9 @@ internal sealed class OrleansHost : SiloHost
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddSingleton(loggers);
-        // The signals are the process's own affair: see StopSignals.
+        // StopSignals handles the process's signals instead of the host lifetime.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
-        // For the clients that come through the Orleans cluster.
+        // These options apply to clients that connect through the Orleans cluster.
         builder.Services.Configure<HttpInterfaceOptions>(clients =>
         {
             clients.SecretKeys = options.Interfaces.SecretKeys;
@@ -216,7 +215,7 @@ internal sealed class OrleansHost : SiloHost
             });
             silo.Configure<SiloOptions>(named => named.SiloName = orleans.SiloName);
             silo.ConfigureEndpoints(address, ports.Silo, orleans.HasGateway ? ports.Gateway : 0, orleans.ListensEverywhere);
-            // Orleans means those of IPv4 alone by all addresses.
+            // Orleans' option to listen on any address covers only IPv4.
             if (orleans.ListensEverywhere && address.AddressFamily == AddressFamily.InterNetworkV6)
             {
                 silo.Configure<EndpointOptions>(endpoints =>
@@ -272,7 +271,7 @@ internal sealed class OrleansHost : SiloHost
         }
         catch (OperationCanceledException)
         {
-            // The silo stops.
+            // The silo is stopping.
         }
         catch (Exception e)
         {
@@ -283,6 +282,6 @@ internal sealed class OrleansHost : SiloHost
     private void SiloStopped()
     {
         if (!_isStopping)
-            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "The Orleans silo has stopped by itself; its log says why."));
+            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "The Orleans silo stopped unexpectedly. See the log for the cause."));
     }
 }

@@ -27,12 +27,13 @@ internal sealed record ServerOptions
 
     public ReplicaOptions Replica => new()
     {
-        // The heartbeat is the tick: the election time-out is a whole number of them.
+        // One tick is one heartbeat interval, so the election timeout is rounded up to whole intervals.
         TickUs = (long)HeartbeatInterval.TotalMicroseconds,
         ElectionTicks = (int)Math.Ceiling(ElectionTimeout / HeartbeatInterval),
         HeartbeatTicks = 1,
         CheckEntries = StateCheckEntries,
-        // All peers are in this process, or the silos hear of each other when a leader is gone.
+        // Groups can quiesce because either all peers are in this process or the silos detect the loss of a leader's
+        // silo.
         QuiesceElections = 2,
     };
 }
