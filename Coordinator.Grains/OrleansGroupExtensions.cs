@@ -1,30 +1,28 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
+using Orleans.Runtime.Hosting;
 
 namespace Coordinator.Grains.Orleans;
 
-/// <summary>Adds the groups' peers to a silo.</summary>
+/// <summary>Extension methods that add Coordinator's peers to a silo.</summary>
 internal static class OrleansGroupExtensions
 {
     /// <summary>
-    /// The peers, their placement, and a grain directory and a storage by the name of
-    /// <see cref="OrleansGroups.ProviderName"/>, in tables of the project's own beside those of the peers.
+    /// Registers the peers and their placement. Also registers a grain directory and a grain storage named
+    /// <see cref="OrleansGroups.ProviderName"/>, which use Coordinator's own tables.
     /// </summary>
     public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, OrleansGroupOptions options)
     {
         options.Validate();
         builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, (_, _) => OrleansTables.Source(options.ConnectionString, options.DataSource));
-        builder.AddAdoNetGrainDirectory(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((directory, services) =>
-        {
-            directory.Invariant = OrleansTables.Invariant;
-            directory.DataSource = OrleansTables.SourceOf(services);
-        }));
-        GrainDirectoryLifetime.LastThrough(builder.Services, OrleansGroups.ProviderName);
+        builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new ActivationTable(
+            OrleansTables.SourceOf(services), services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId));
         builder.AddAdoNetGrainStorage(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((storage, services) =>
         {
             storage.Invariant = OrleansTables.Invariant;
@@ -42,23 +40,28 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton<PeersHereClient>();
         builder.Services.AddSingleton(services => new OwnMembershipMonitor(
             services.GetRequiredService<IClusterMembershipService>(), services.GetRequiredService<ISiloStatusOracle>(),
-            TimeProvider.System, services.GetRequiredService<ILogger<OwnMembershipMonitor>>()));
+            TimeProvider.System, OrleansLog.For<OwnMembershipMonitor>(services)));
         builder.Services.AddSingleton(_ => new SiloConnections(TimeProvider.System));
         builder.Services.AddOptions<SiloConnectionOptions>().Configure<SiloConnections>((connections, known) => known.Follow(connections));
         builder.Services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
-        builder.Services.AddSingleton<SiloDeaths>();
-        builder.Services.AddSingleton<PeerSupervisor>();
-        builder.Services.AddSingleton<PeerBalancer>();
+        builder.Services.AddSingleton(CreateWithLogger<SiloDeaths>);
+        builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
+        builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycle>();
         return builder;
     }
+
+    private static T CreateWithLogger<T>(IServiceProvider services) => ActivatorUtilities.CreateInstance<T>(services, OrleansLog.For<T>(services));
 }
 
 /// <summary>
-/// Installs the tables before anything reads them, and starts the groups when the silo is a member. When it stops, leadership
-/// is handed over first (rule 26); then Orleans ends all activations, the peers' among them; and only when no grain is left
-/// that might still want something, the groups end.
+/// Connects the groups to the silo lifecycle. It installs the tables before anything reads them, and starts the groups
+/// once the silo is a cluster member.
 /// </summary>
+/// <remarks>
+/// On shutdown, leadership is transferred first (rule 26). Orleans then deactivates all grains, including the peers.
+/// The groups are disposed last, when no grain can use them anymore.
+/// </remarks>
 internal sealed class OrleansGroupLifecycle(
     OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer, IServiceProvider services,
     ILogger<OrleansGroups> log)

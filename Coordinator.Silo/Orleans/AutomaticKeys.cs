@@ -12,14 +12,16 @@ namespace Coordinator.Silo.Orleans;
 /// </summary>
 internal static class AutomaticKeys
 {
-    /// <returns>The options to start the silo with, and its automatic keys if it uses them. The caller disposes the keys.</returns>
+    /// <summary>Applies the cluster's decision.</summary>
+    /// <returns>
+    /// The options to start the silo with, and its automatic keys if it uses them. The caller disposes the keys.
+    /// </returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<(CoordinatorOptions Options, InstanceKeys? Keys)> SecureAsync(
         NpgsqlDataSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {
         OrleansOptions orleans = options.Orleans!;
-        // An in-application instance brings its own keys.
-        if (orleans.Secure is not null || orleans.Tls == OrleansTlsMode.Require)
+        if (orleans.Tls == OrleansTlsMode.Require)
             return (options, null);
         if (!await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken))
         {

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Files of settings as people save them.</summary>
+/// <summary>Tests settings files in the formats and encodings that users save.</summary>
 public sealed class SettingsFileTests
 {
     private const string AppSettings = """
@@ -42,7 +42,7 @@ public sealed class SettingsFileTests
 
     [Theory]
     [MemberData(nameof(Encodings))]
-    public void AppSettings_are_read_in_any_encoding(string encoding) => Assert.Equal(
+    public void JSON_files_are_read_in_any_Unicode_encoding(string encoding) => Assert.Equal(
         [
             new("Shop:Name", "Café \"Süd\""),
             new("Shop:Items", "10", IsJson: true),
@@ -51,17 +51,17 @@ public sealed class SettingsFileTests
             new("Shop:Sizes", """["S","M"]""", IsJson: true),
             new("Shop:Empty", "{}", IsJson: true),
             new("Logging:LogLevel:Default", "Warning"),
-            // As keys these names would mean other settings.
+            // Split into keys, these names would denote different settings.
             new("Paths", """{"/api":"v1","b__c":2}""", IsJson: true),
         ],
         SettingsFile.Parse(Encode(AppSettings, encoding), "appsettings.json"));
 
     [Theory]
     [MemberData(nameof(Encodings))]
-    public void Env_files_are_read_in_any_encoding(string encoding) => Assert.Equal(
+    public void Env_files_are_read_in_any_Unicode_encoding(string encoding) => Assert.Equal(
         [
             new("Shop:Name", "Café \"Süd\""),
-            // Of two lines for one setting the later one counts.
+            // If two lines set the same setting, the later line wins.
             new("shop:items", "11"),
             new("Shop:Url", "http://localhost/#top"),
             new("Shop:Open", "true"),
@@ -71,25 +71,25 @@ public sealed class SettingsFileTests
         SettingsFile.Parse(Encode(Env, encoding), ".env.local"));
 
     [Theory]
-    [InlineData("settings.json", "[1]", "settings.json can't be read. Settings are a JSON object")]
-    [InlineData("settings.json", "{\"a\":1,\"A\":2}", "settings.json can't be read. \"A\" stands there twice.")]
-    [InlineData("settings.json", "{\"a\": }", "settings.json can't be read. '}' is an invalid start of a value (line 1, column 7).")]
-    [InlineData("settings.json", "{\r\n\"é\": 1 2}", "settings.json can't be read. '2' is invalid after a value. Expected either ',', '}', or ']' (line 2, column 8).")]
-    [InlineData("settings.json", "{\"a//b\": 1}", "settings.json can't be read. \"a//b\" can't be the first part")]
-    [InlineData(".env", "a=1\nb\n", ".env can't be read. There is no NAME=VALUE (line 2, column 1).")]
-    [InlineData("app.ini", "; shop\n[Shop]\nCurrency=EUR", "app.ini can't be read. This is a section of an INI or TOML file. Save it as JSON, such as appsettings.json, or as .env (line 2, column 1).")]
-    [InlineData("app.yaml", "shop:\n  url: http://x/?a=b", "app.yaml can't be read. This is YAML.")]
-    [InlineData("compose.env", "- Shop__Url=x", "compose.env can't be read. This is a list of YAML.")]
-    [InlineData("", "url: http://x/?a=b", "The text can't be read. This is YAML.")]
-    [InlineData("web.config", "<configuration a=\"b\">", "web.config can't be read. This is XML.")]
-    [InlineData(".env", "a=1\n\nb='x\n", ".env can't be read. The value in line 3, column 3 has no ' at its end.")]
-    [InlineData("", "a=\"x\" y", "The text can't be read. There is more after the value's \" in line 1, column 5.")]
-    [InlineData(".env", "a=1\nb=\u201Cx y\u201D", ".env can't be read. The value in line 2, column 3 begins with \u201C. Put it in straight quotes")]
-    [InlineData(".env", "a=\"x\"; b=2", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 8.")]
-    [InlineData(".env", "$env:a='x';$env:b='y'", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 12.")]
-    [InlineData(".env", "$env:a=1; $env:b=2", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 11.")]
-    [InlineData(".env", "set a=1&&set b=2", ".env can't be read. Give each NAME=VALUE a line of its own: there is another one in line 1, column 10.")]
-    public void What_is_wrong_is_said_with_its_place(string name, string text, string message) => Assert.StartsWith(
+    [InlineData("settings.json", "[1]", "settings.json cannot be parsed. Expected a JSON object")]
+    [InlineData("settings.json", "{\"a\":1,\"A\":2}", "settings.json cannot be parsed. The setting \"A\" appears more than once.")]
+    [InlineData("settings.json", "{\"a\": }", "settings.json cannot be parsed. '}' is an invalid start of a value (line 1, column 7).")]
+    [InlineData("settings.json", "{\r\n\"é\": 1 2}", "settings.json cannot be parsed. '2' is invalid after a value. Expected either ',', '}', or ']' (line 2, column 8).")]
+    [InlineData("settings.json", "{\"a//b\": 1}", "settings.json cannot be parsed. \"a//b\" is not valid as the first segment")]
+    [InlineData(".env", "a=1\nb\n", ".env cannot be parsed. Expected NAME=VALUE (line 2, column 1).")]
+    [InlineData("app.ini", "; shop\n[Shop]\nCurrency=EUR", "app.ini cannot be parsed. The text looks like a section of an INI or TOML file. Save it as JSON, like appsettings.json, or in .env format (line 2, column 1).")]
+    [InlineData("app.yaml", "shop:\n  url: http://x/?a=b", "app.yaml cannot be parsed. The text looks like YAML.")]
+    [InlineData("compose.env", "- Shop__Url=x", "compose.env cannot be parsed. The text looks like a YAML list.")]
+    [InlineData("", "url: http://x/?a=b", "The text cannot be parsed. The text looks like YAML.")]
+    [InlineData("web.config", "<configuration a=\"b\">", "web.config cannot be parsed. The text looks like XML.")]
+    [InlineData(".env", "a=1\n\nb='x\n", ".env cannot be parsed. The value at line 3, column 3 has no closing '.")]
+    [InlineData("", "a=\"x\" y", "The text cannot be parsed. Unexpected text follows the closing \" at line 1, column 5.")]
+    [InlineData(".env", "a=1\nb=\u201Cx y\u201D", ".env cannot be parsed. The value at line 2, column 3 begins with the typographic quote \u201C. Use straight quotes")]
+    [InlineData(".env", "a=\"x\"; b=2", ".env cannot be parsed. Found a second assignment at line 1, column 8. Put each NAME=VALUE on its own line.")]
+    [InlineData(".env", "$env:a='x';$env:b='y'", ".env cannot be parsed. Found a second assignment at line 1, column 12. Put each NAME=VALUE on its own line.")]
+    [InlineData(".env", "$env:a=1; $env:b=2", ".env cannot be parsed. Found a second assignment at line 1, column 11. Put each NAME=VALUE on its own line.")]
+    [InlineData(".env", "set a=1&&set b=2", ".env cannot be parsed. Found a second assignment at line 1, column 10. Put each NAME=VALUE on its own line.")]
+    public void A_syntax_error_is_reported_with_its_position(string name, string text, string message) => Assert.StartsWith(
         message, Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.UTF8.GetBytes(text), name)).Message, StringComparison.Ordinal);
 
     [Theory]
@@ -100,7 +100,7 @@ public sealed class SettingsFileTests
     [InlineData("declare -x Shop__Name=\"Ada\"")]
     [InlineData("Shop__Name=\"Ada\" ; was Shop__Owner=Bea")]
     [InlineData("; of the shop\nShop__Name=Ada")]
-    public void Scripts_that_set_variables_are_read_too(string text) =>
+    public void Shell_scripts_that_set_variables_can_be_read(string text) =>
         Assert.Equal([new("Shop:Name", "Ada")], SettingsFile.Parse(Encoding.UTF8.GetBytes(text), "shop.env"));
 
     [Theory]
@@ -109,7 +109,7 @@ public sealed class SettingsFileTests
     [InlineData("set Folder=\"C:\\new\"", "C:\\new")]
     [InlineData("set Folder=reset; then set it", "reset; then set it")]
     [InlineData("export Folder=\"C:\\\\new\\n\"", "C:\\new\n")]
-    public void A_backslash_is_what_it_is_to_the_shell_of_the_script(string text, string value) =>
+    public void A_backslash_follows_the_escaping_rules_of_the_script_shell(string text, string value) =>
         Assert.Equal([new("Folder", value)], SettingsFile.Parse(Encoding.UTF8.GetBytes(text), "shop.env"));
 
     [Theory]
@@ -118,19 +118,19 @@ public sealed class SettingsFileTests
     [InlineData("""[{ "key": "Shop/", "flags": 0, "value": "" }, { "key": "Shop/Name", "flags": 0, "value": "QWRh" }]""")]
     [InlineData("""{ "header": { "revision": 3 }, "kvs": [{ "key": "U2hvcC9OYW1l", "version": 1, "value": "QWRh" }], "count": 1 }""")]
     [InlineData("""{ "apiVersion": "v1", "kind": "ConfigMap", "data": { "Shop__Name": "Ada" } }""")]
-    public void What_other_tools_export_is_read_as_it_is_meant(string json) =>
+    public void The_export_formats_of_other_tools_are_recognized(string json) =>
         Assert.Equal([new("Shop:Name", "Ada")], SettingsFile.Parse(Encoding.UTF8.GetBytes(json)));
 
     [Fact]
-    public void A_file_in_an_old_code_page_is_refused() => Assert.Contains(
+    public void A_file_in_a_legacy_code_page_is_rejected() => Assert.Contains(
         "UTF-8 or UTF-16", Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.Latin1.GetBytes("a=é"), "x.env")).Message, StringComparison.Ordinal);
 
     [Theory]
     [InlineData(SettingsFormat.Json)]
     [InlineData(SettingsFormat.Env)]
-    public void What_is_written_means_the_same_to_an_application(SettingsFormat format)
+    public void Formatted_settings_load_with_the_same_values(SettingsFormat format)
     {
-        // No variable can have that name.
+        // An environment variable cannot represent the name "b__c".
         string all = format == SettingsFormat.Json ? AppSettings : AppSettings.Replace("b__c", "b", StringComparison.Ordinal);
         IReadOnlyList<Setting> settings = SettingsFile.Parse(Encoding.UTF8.GetBytes(all));
 
@@ -139,7 +139,7 @@ public sealed class SettingsFileTests
         Dictionary<string, string?> expected = Load(SettingsFormat.Json, all);
         expected["Shop"] = "a shop";
         expected["Shop:Sizes:1"] = "L";
-        // An environment variable has no null.
+        // An environment variable cannot be null.
         Assert.Equal(
             expected.Select(pair => (pair.Key, pair.Value ?? "")).Where(pair => pair.Item2.Length > 0).Order(),
             Load(format, text).Select(pair => (pair.Key, pair.Value ?? "")).Where(pair => pair.Item2.Length > 0).Order());
@@ -152,7 +152,7 @@ public sealed class SettingsFileTests
     [InlineData("$(touch x)")]
     [InlineData("a[`touch x`]")]
     [InlineData("a=b")]
-    public void A_name_of_which_a_shell_could_run_a_part_is_no_variable(string name)
+    public void A_name_that_a_shell_could_execute_cannot_be_written_as_an_environment_variable(string name)
     {
         Setting[] settings = [new(name, "1")];
         Assert.Contains("environment variable", Assert.Throws<FormatException>(() => SettingsFile.Format(settings, SettingsFormat.Env)).Message, StringComparison.Ordinal);
@@ -162,7 +162,7 @@ public sealed class SettingsFileTests
     }
 
     [Fact]
-    public void Names_that_NET_has_and_shells_only_pass_over_are_written_as_before() => Assert.Equal(
+    public void Names_with_dots_hyphens_or_non_ASCII_letters_can_be_written_as_environment_variables() => Assert.Equal(
         "Logging__LogLevel__Microsoft.AspNetCore=Warning\nGr\u00f6\u00dfe-1=2\n",
         SettingsFile.Format([new("Logging:LogLevel:Microsoft.AspNetCore", "Warning"), new("Gr\u00f6\u00dfe-1", "2")], SettingsFormat.Env));
 
@@ -178,7 +178,7 @@ public sealed class SettingsFileTests
 
     private static byte[] Encode(string text, string encoding)
     {
-        // As Windows saves them.
+        // Use Windows line endings.
         text = text.ReplaceLineEndings("\r\n");
         return encoding switch
         {

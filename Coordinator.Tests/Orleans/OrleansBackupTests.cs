@@ -5,7 +5,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>What an operator types where the Orleans host keeps all peers in one database, by the program itself.</summary>
+/// <summary>
+/// Tests the operator commands with the real executable, for an Orleans host that keeps all peers in one database.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -16,7 +18,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     private static readonly string[] Keys = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups) + "/colour")];
 
     private readonly PostgresServer _server = new();
-    // The silo's, and two that lend their ports.
+    // The first home belongs to the silo. The other two only provide ports.
     private readonly SiloHome[] _homes = [new(), new(), new()];
 
     private SiloHome Home => _homes[0];
@@ -31,7 +33,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_silo_is_saved_and_planned_and_another_is_made_of_the_files_once()
+    public async Task A_server_can_be_saved_and_planned_for_recovery_and_the_files_restored_exactly_once()
     {
         string before = await _server.CreateDatabaseAsync(), after = await _server.CreateDatabaseAsync();
         string folder = Path.Combine(Home.Folder, "all");
@@ -46,7 +48,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
             await silo.StopAsync();
         }
         string planned = await OperatorProgram.RunAsync(ExitCode.Stopped, plan);
-        Assert.Equal(Groups, planned.Split("3 of 3 voters are left").Length - 1);
+        Assert.Equal(Groups, planned.Split("3 of 3 voters remain").Length - 1);
 
         await using (SiloProcess fewer = Start(after, "--Coordinator:Groups=1", "--restore", folder))
             Assert.Equal((int)ExitCode.BadSnapshot, await fewer.ExitAsync());
@@ -54,13 +56,13 @@ public sealed class OrleansBackupTests : IAsyncLifetime
         await using (SiloProcess twice = Start(after, "--restore", folder, "--hold-back", "1s"))
         {
             Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
-            Assert.Contains("start without --restore", twice.Output, StringComparison.Ordinal);
+            Assert.Contains("Start without --restore", twice.Output, StringComparison.Ordinal);
         }
         await CheckAsync(after);
     }
 
     [Fact]
-    public async Task Of_a_silo_whose_peers_have_a_database_each_those_that_are_left_are_to_be_named()
+    public async Task Recovery_with_one_database_per_peer_requires_naming_the_surviving_databases()
     {
         string file = Path.Combine(Home.Folder, "silo.json");
         await File.WriteAllTextAsync(
@@ -72,7 +74,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
             }
             """);
         Assert.Contains(
-            "name each that is left, with --database", await OperatorProgram.RunAsync(ExitCode.Failed, "recover", "plan", "--config", file),
+            "Specify each remaining database with --database", await OperatorProgram.RunAsync(ExitCode.Failed, "recover", "plan", "--config", file),
             StringComparison.Ordinal);
     }
 

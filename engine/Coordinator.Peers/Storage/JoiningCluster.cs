@@ -1,0 +1,4 @@
+namespace Coordinator.Grains.Storage;
+
+/// <summary>The data to store when a silo's database joins a cluster.</summary>
+internal sealed record JoiningCluster(Guid ClusterId, int Groups, StoredSilo Silo);

@@ -1,0 +1,63 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>A set of identical access rejections, with their count and the times of the first and last.</summary>
+/// <param name="Caller">The caller's name, or empty if the caller is anonymous.</param>
+internal sealed record AccessRefusal(
+    string Caller, string Address, string What, ErrorCode Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);
+
+/// <summary>
+/// Records the requests that this silo has rejected since startup for a missing permission or an invalid token.
+/// </summary>
+/// <remarks>
+/// The records are not in the replicated log, because an unauthenticated caller could fill it. Identical rejections
+/// share one record, and only the most recent records are kept. This type is thread-safe.
+/// </remarks>
+internal sealed class AccessRefusals(TimeProvider? time = null)
+{
+    public const int KeptMax = 1000;
+
+    private readonly TimeProvider _time = time ?? TimeProvider.System;
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(string, string, string, ErrorCode), LinkedListNode<AccessRefusal>> _alike = [];
+    private readonly LinkedList<AccessRefusal> _byTime = new();
+
+    /// <summary>Returns the recorded rejections, most recent first.</summary>
+    public IReadOnlyList<AccessRefusal> Latest()
+    {
+        lock (_lock)
+            return [.. _byTime];
+    }
+
+    public void Note<TOperation>(Caller who, TOperation what, ErrorCode code)
+        where TOperation : struct, Enum
+    {
+        if (code is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
+            Note(who, what.ToString(), code);
+    }
+
+    public void Note(Caller who, string what, ErrorCode code)
+    {
+        if (code is not (ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
+            return;
+        DateTimeOffset now = _time.GetUtcNow();
+        string name = who.Identity.Name;
+        var key = (name, who.Address, what, code);
+        lock (_lock)
+        {
+            AccessRefusal refusal = new(name, who.Address, what, code, 1, now, now);
+            if (_alike.TryGetValue(key, out LinkedListNode<AccessRefusal>? known))
+            {
+                _byTime.Remove(known);
+                refusal = known.Value with { Count = known.Value.Count + 1, LastAt = now };
+            }
+            _alike[key] = _byTime.AddFirst(refusal);
+            if (_byTime.Count <= KeptMax)
+                return;
+            AccessRefusal last = _byTime.Last!.Value;
+            _byTime.RemoveLast();
+            _alike.Remove((last.Caller, last.Address, last.What, last.Code));
+        }
+    }
+}

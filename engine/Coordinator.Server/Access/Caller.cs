@@ -1,0 +1,101 @@
+using System.Net;
+using System.Security.Claims;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>
+/// The identity of a caller and a way to revalidate its credential, because a connection can outlive the token that
+/// opened it.
+/// </summary>
+/// <param name="isStillGood">
+/// Revalidates the credential. Null if the credential never expires or the caller is anonymous.
+/// </param>
+internal sealed class Caller(Identity identity, Func<CancellationToken, Task<bool>>? isStillGood = null)
+{
+    /// <summary>The interval at which a connection revalidates its token.</summary>
+    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
+
+    public const string Ended = "The access token has expired or was revoked. Send a new token.";
+
+    /// <summary>
+    /// The caller for grains and clients of the Orleans cluster. Every member of that cluster has the permissions of
+    /// this identity.
+    /// </summary>
+    public static readonly Caller Orleans = new(new Identity { Name = "orleans" });
+
+    /// <summary>The caller's identity. It is shared by all requests of the caller and must not be modified.</summary>
+    public Identity Identity => identity;
+
+    /// <summary>The caller's network address, which is included in requests for the audit log.</summary>
+    public string Address => identity.Address;
+
+    public bool IsForGood => isStillGood is null;
+
+    public Task<bool> IsStillGoodAsync(CancellationToken abandoned) =>
+        isStillGood is null ? Task.FromResult(true) : isStillGood(abandoned);
+
+    /// <summary>
+    /// Completes when the caller's credential becomes invalid or <paramref name="ended"/> is canceled.
+    /// </summary>
+    public async Task WhenOutdatedAsync(TimeProvider time, CancellationToken ended)
+    {
+        if (IsForGood)
+        {
+            await Task.Delay(Timeout.InfiniteTimeSpan, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return;
+        }
+        try
+        {
+            do
+                await Task.Delay(LookInterval, time, ended);
+            while (await IsStillGoodAsync(ended));
+        }
+        catch (OperationCanceledException) when (ended.IsCancellationRequested)
+        {
+            // The connection or request ended before the credential did.
+        }
+    }
+
+    /// <summary>
+    /// Identifies the caller by its client certificate, which was verified on connection. Without a certificate, uses
+    /// the name and roles of the user that the hosting application has authenticated.
+    /// </summary>
+    public static Caller Of(HttpContext context) => ClientCertificates.Of(context) is { } certificate
+        ? new Caller(ClientCertificates.IdentityOf(certificate, AddressOf(context)))
+        : OfUser(context);
+
+    private static Caller OfUser(HttpContext context) => context.User.Identity is { IsAuthenticated: true, Name: { Length: > 0 } name }
+        ? new Caller(new Identity
+        {
+            Name = name,
+            Groups = { GroupsOf(RolesOf(context.User)) },
+            Address = AddressOf(context),
+        })
+        : new Caller(new Identity { Address = AddressOf(context) });
+
+    /// <summary>
+    /// Returns the user's roles as <see cref="ClaimsPrincipal.IsInRole"/> finds them. Each identity defines its own
+    /// role claim type.
+    /// </summary>
+    private static IEnumerable<string> RolesOf(ClaimsPrincipal user) => user.Identities
+        .SelectMany(identity => identity.Claims.Where(claim => claim.Type == identity.RoleClaimType || claim.Type == ClaimTypes.Role))
+        .Select(claim => claim.Value);
+
+    /// <summary>
+    /// Converts names from a token, certificate or application to groups. Invalid names and names beyond the limit are
+    /// dropped.
+    /// </summary>
+    public static IEnumerable<string> GroupsOf(IEnumerable<string> names) => names.Where(IsUsable).Distinct().Take(AccessRules.GroupsMax);
+
+    /// <summary>Returns whether the name is valid for an identity or a group.</summary>
+    public static bool IsUsable(string name) => name.Length > 0 && ResourceName.LabelProblem(name) is null;
+
+    public static string AddressOf(HttpContext context) => Written(context.Connection.RemoteIpAddress) ?? "";
+
+    /// <summary>
+    /// Formats an address. A dual-stack listener reports IPv4 addresses as IPv4-mapped IPv6 addresses, which are
+    /// converted back.
+    /// </summary>
+    private static string? Written(IPAddress? address) => (address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address)?.ToString();
+}

@@ -1,0 +1,336 @@
+using System.Runtime.CompilerServices;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Backup;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Releases;
+using Coordinator.Silo.Telemetry;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>The only path from a client request to a group, for all protocols.</summary>
+/// <remarks>
+/// A request reaches a group only if it passes the shared validation rules, belongs to that group and carries its
+/// caller's identity. Every failure becomes a response with an error code, except cancellation by a caller that has
+/// disconnected.
+/// </remarks>
+/// <param name="gateways">One gateway per group, ordered by group number.</param>
+/// <param name="options">Required, so that no client can bypass the secret keys or the checked prefixes.</param>
+/// <param name="quota">The request rate limit, or null for no limit.</param>
+/// <param name="watches">The watch limit, or null for no limit.</param>
+internal sealed class CheckedGateway(
+    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRefusals? refusals = null, RequestQuota? quota = null,
+    WatchQuota? watches = null)
+{
+    private readonly SecretValues _secrets = SecretValues.Of(options, gateways);
+
+    /// <summary>The number of groups.</summary>
+    public int Groups => gateways.Count;
+
+    public IReadOnlyList<GroupGateway> Gateways => gateways;
+
+    /// <summary>
+    /// Returns whether the key is secret. The value of a secret key is returned only to a caller that requests that
+    /// exact key.
+    /// </summary>
+    public bool IsSecret(string key) => _secrets.IsSecret(key);
+
+    /// <inheritdoc cref="IsSecret(string)"/>
+    public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
+
+    /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
+    public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
+
+    /// <summary>Validates, routes and executes a request.</summary>
+    /// <param name="requestedGroup">
+    /// The group that the request specifies, or null to derive it from the names in the request.
+    /// </param>
+    /// <param name="isCounted">
+    /// False if this is part of a request that was already charged to the caller's quota.
+    /// </param>
+    public Task<CommandAnswer> ExecuteAsync(
+        int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true)
+    {
+        // Overwrite any value from the client, which must not choose its own identity.
+        command.Caller = AccessRules.RecordedName(caller.Identity);
+        command.Identity = caller.Identity;
+        return RequestMetrics.MeasureAsync(
+            RequestMetrics.Begin(), command.OperationCase, ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), answer => answer.Result.Error);
+    }
+
+    /// <inheritdoc cref="ExecuteAsync"/>
+    /// <param name="showsSecrets">False if the values of secret keys will not be shown to any caller.</param>
+    public Task<QueryAnswer> QueryAsync(
+        int? requestedGroup, Query query, Caller caller, CancellationToken abandoned, bool showsSecrets = true, bool isCounted = true)
+    {
+        query.Identity = caller.Identity;
+        return RequestMetrics.MeasureAsync(
+            RequestMetrics.Begin(), query.QueryCase, QueryCheckedAsync(requestedGroup, query, caller, showsSecrets, isCounted, abandoned), answer => answer.Error);
+    }
+
+    private Task<CommandAnswer> ExecuteCheckedAsync(
+        int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned) =>
+        AskAsync(
+            (CommandRules.CheckFromClient(command) ?? _secrets.Check(command)
+                ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null)) is { } refusal
+                ? new GroupRoute(0, refusal)
+                : GroupRules.Route(command, requestedGroup, Groups),
+            async group =>
+            {
+                if (options.CheckedPrefixes.Count > 0
+                    && await CheckedSettings.FindRefusalAsync(this, group, options.CheckedPrefixes, command, caller, abandoned) is { } objection)
+                {
+                    return objection;
+                }
+                CommandAnswer answer = await group.ExecuteAsync(_secrets.Protect(command), abandoned);
+                refusals?.Note(caller, command.OperationCase, answer.Result.Error);
+                if (answer.Result.Quota is { } quota)
+                    RequestMetrics.RefusedByQuota(QuotaJson.NameOf(quota.Kind));
+                if (answer.Result.Error == ErrorCode.PermissionDenied)
+                    return new CommandAnswer(answer) { Message = DenialText.Of(caller, command) };
+                return _secrets.Reveal(answer);
+            },
+            (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
+            e =>
+            {
+                logger.CommandFailed(e, command.OperationCase);
+                // The command may have been proposed before the failure, so its outcome is unknown (rule 15).
+                return (ErrorCode.OutcomeUnknown,
+                    "An internal server error occurred while processing the command. The command may or may not have been applied.");
+            },
+            abandoned);
+
+    private Task<QueryAnswer> QueryCheckedAsync(
+        int? requestedGroup, Query query, Caller caller, bool showsSecrets, bool isCounted, CancellationToken abandoned) => AskAsync(
+        (QueryRules.Check(query) ?? (isCounted ? quota?.Take(caller) : null)) is { } refusal
+            ? new GroupRoute(0, refusal)
+            : GroupRules.Route(query, requestedGroup, Groups),
+        async group =>
+        {
+            QueryAnswer answer = await group.QueryAsync(query, abandoned);
+            // Applications also query the rollouts of parent prefixes, which they may not be allowed to read. Do not
+            // record that as a rejection.
+            if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
+                refusals?.Note(caller, query.QueryCase, answer.Error);
+            if (answer.Error == ErrorCode.PermissionDenied)
+                return new QueryAnswer(answer) { Message = DenialText.Of(caller, query) };
+            return _secrets.Reveal(answer, showsSecrets);
+        },
+        (code, message) => new QueryAnswer { Error = code, Message = message },
+        e =>
+        {
+            logger.QueryFailed(e, query.QueryCase);
+            return (ErrorCode.Internal, "An internal server error occurred while processing the query.");
+        },
+        abandoned);
+
+    public Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, Caller caller, CancellationToken abandoned) => AskAsync(
+        new GroupRoute(
+            group, sessionId > 0 && GroupRules.Check(group, Groups) is null ? null : (ErrorCode.InvalidRequest, "")),
+        async gateway =>
+        {
+            KeepAliveAnswer answer = await gateway.KeepAliveAsync(
+                new SessionKeepAlive { SessionId = sessionId, Identity = caller.Identity }, abandoned);
+            // Hide the existence of a session from every caller except its owner.
+            if (answer.Error == ErrorCode.PermissionDenied)
+                answer.Error = ErrorCode.SessionNotFound;
+            return answer;
+        },
+        (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code },
+        e =>
+        {
+            logger.KeepAliveFailed(e, sessionId);
+            return (ErrorCode.OutcomeUnknown, "");
+        },
+        abandoned);
+
+    /// <summary>Streams the pages of a new watch. A page with an error is the last page.</summary>
+    /// <inheritdoc cref="ExecuteAsync"/>
+    public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, CancellationToken abandoned) =>
+        WatchAsync(requestedGroup, watch, caller, isNew: true, abandoned);
+
+    /// <summary>
+    /// Streams the later pages of an established watch. The watch is already charged to its caller's quotas, and it
+    /// survives any period without a leader.
+    /// </summary>
+    /// <param name="next">The position of the watch. This method does not modify it.</param>
+    public async IAsyncEnumerable<WatchPage> GoOnWatchingAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        bool isUnserved;
+        do
+        {
+            isUnserved = false;
+            bool isFirst = true;
+            await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
+            {
+                // The gateway treats the watch as new and gives up after the request timeout if there is no leader.
+                // Retry in that case.
+                isUnserved = isFirst && page.Error == ErrorCode.NoQuorum;
+                isFirst = false;
+                if (!isUnserved)
+                    yield return page;
+            }
+        }
+        while (isUnserved);
+    }
+
+    private async IAsyncEnumerable<WatchPage> WatchAsync(
+        int? requestedGroup, Watch watch, Caller caller, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        watch.Identity = caller.Identity;
+        GroupRoute route = (WatchRules.Check(watch) ?? (isNew ? quota?.Take(caller) : null)) is { } refusal
+            ? new GroupRoute(0, refusal)
+            : GroupRules.Route(watch, requestedGroup, Groups);
+        IAsyncEnumerator<WatchPage>? pages = null;
+        bool isCounted = false;
+        try
+        {
+            if (isNew && route.Refusal is null && watches is not null && WatchQuota.IsCounted(watch))
+            {
+                if (await AskForPageAsync(EnterAsync) is { } refused)
+                {
+                    yield return refused;
+                    yield break;
+                }
+                isCounted = true;
+            }
+            while (await NextPageAsync() is { } page)
+            {
+                refusals?.Note(caller, watch.WatchCase, page.Error);
+                yield return page.Error == ErrorCode.PermissionDenied
+                    ? new WatchPage(page) { Message = DenialText.Of(caller, watch) }
+                    : page;
+                if (page.Error != ErrorCode.Ok)
+                    yield break;
+            }
+        }
+        finally
+        {
+            if (isCounted)
+                watches!.Leave(caller.Identity);
+            if (pages is not null)
+                await pages.DisposeAsync();
+        }
+
+        async Task<WatchPage?> EnterAsync(GroupGateway group)
+        {
+            if (await watches!.EnterAsync(group, caller.Identity, abandoned) is not { } exceeded)
+                return null;
+            RequestMetrics.RefusedByQuota(QuotaJson.NameOf(exceeded.Kind));
+            return new WatchPage { Error = ErrorCode.QuotaExceeded, Message = QuotaRules.Describe(exceeded), Quota = exceeded };
+        }
+
+        Task<WatchPage?> NextPageAsync() => AskForPageAsync(async group =>
+        {
+            pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
+            return !await pages.MoveNextAsync() ? null : _secrets.Reveal(pages.Current);
+        });
+
+        Task<WatchPage?> AskForPageAsync(Func<GroupGateway, Task<WatchPage?>> ask) => AskAsync(
+            route,
+            ask,
+            (code, message) => new WatchPage { Error = code, Message = message },
+            e =>
+            {
+                logger.WatchFailed(e, watch.WatchCase);
+                return (ErrorCode.Internal, "An internal server error occurred while processing the watch.");
+            },
+            abandoned);
+    }
+
+    public Task<SavedGroup> SaveAsync(int group, Caller caller, CancellationToken abandoned) => AskAsync(
+        new GroupRoute(group, GroupRules.Check(group, Groups)),
+        async gateway => await gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } refusal
+            ? new SavedGroup(Noted(caller, "Snapshot", refusal.Error), MessageOf(caller, refusal), null)
+            : await gateway.SaveAsync(group, abandoned),
+        (code, message) => new SavedGroup(code, message, null),
+        e =>
+        {
+            logger.SaveFailed(e, group);
+            return (ErrorCode.Internal, "An internal server error occurred while taking the snapshot.");
+        },
+        abandoned);
+
+    /// <summary>
+    /// Handles a cluster administration request. Any admitted caller can list the peers, even without a quorum. Changes
+    /// require the administer permission.
+    /// </summary>
+    public Task<ClusterAnswer> AdministerAsync(ClusterRequest request, Caller caller, CancellationToken abandoned) => AskAsync(
+        new GroupRoute(request.Group, ClusterRules.Check(request) ?? GroupRules.Check(request.Group, Groups)),
+        async group => (request.ReportInstance?.Prefix ?? request.FindInstances?.Prefix) is { } prefix
+            ? await AskAboutInstancesAsync(group, request, prefix, caller, abandoned)
+            : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
+                && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } refusal
+                    ? new ClusterAnswer { Error = Noted(caller, request.RequestCase.ToString(), refusal.Error), Message = MessageOf(caller, refusal) }
+                    : await group.AdministerAsync(request, abandoned),
+        (code, message) => new ClusterAnswer { Error = code, Message = message },
+        e =>
+        {
+            logger.AdministrationFailed(e, request.RequestCase);
+            return (ErrorCode.OutcomeUnknown,
+                "An internal server error occurred while processing the request. The request may or may not have been applied, and it is safe to retry.");
+        },
+        abandoned);
+
+    /// <summary>
+    /// Handles a request about application instances, which requires permission to read the settings. If the response
+    /// shows that instances cannot run with a rollout, this silo drops the rollout.
+    /// </summary>
+    private async Task<ClusterAnswer> AskAboutInstancesAsync(
+        GroupGateway group, ClusterRequest request, string prefix, Caller caller, CancellationToken abandoned)
+    {
+        Query right = new()
+        {
+            Serializable = true,
+            Identity = caller.Identity,
+            CheckAccess = new CheckAccess { Permission = Permission.Read, Kind = AccessKind.Config, Prefix = prefix },
+        };
+        if (!caller.Identity.Operator && await group.QueryAsync(right, abandoned) is { Error: not ErrorCode.Ok } refusal)
+        {
+            return new ClusterAnswer
+            {
+                Error = Noted(caller, request.RequestCase.ToString(), refusal.Error),
+                Message = refusal.Error == ErrorCode.PermissionDenied ? DenialText.Of(caller, right) : refusal.Message,
+            };
+        }
+        ClusterAnswer answer = await group.AdministerAsync(request, abandoned);
+        if (answer.Instances is { Failed.Count: > 0 } reports)
+        {
+            FailedRelease[] failed = [.. reports.Failed];
+            reports.Failed.Clear();
+            await FailedReleases.DropAsync(this, failed, logger, abandoned);
+        }
+        return answer;
+    }
+
+    /// <summary>Returns the message for a failed authorization.</summary>
+    /// <param name="refusal">The result of a check for the administer permission.</param>
+    private static string MessageOf(Caller caller, QueryAnswer refusal) =>
+        refusal.Error == ErrorCode.PermissionDenied ? DenialText.OfAdministration(caller) : refusal.Message;
+
+    private ErrorCode Noted(Caller caller, string what, ErrorCode code)
+    {
+        refusals?.Note(caller, what, code);
+        return code;
+    }
+
+    /// <summary>Runs a request against its group and converts rejections and exceptions to error responses.</summary>
+    /// <param name="refuse">Creates an error response.</param>
+    /// <param name="explain">Logs an exception and returns the error to report to the client.</param>
+    private async Task<TAnswer> AskAsync<TAnswer>(
+        GroupRoute route, Func<GroupGateway, Task<TAnswer>> ask, Func<ErrorCode, string, TAnswer> refuse,
+        Func<Exception, (ErrorCode Code, string Message)> explain, CancellationToken abandoned)
+    {
+        if (route.Refusal is { } refusal)
+            return refuse(refusal.Code, refusal.Message);
+        try
+        {
+            return await ask(gateways[route.Group]);
+        }
+        catch (Exception e) when (!(e is OperationCanceledException && abandoned.IsCancellationRequested))
+        {
+            (ErrorCode code, string message) = explain(e);
+            return refuse(code, message);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+using System.Security.Cryptography.X509Certificates;
+using Coordinator.Client.Connection;
+using Coordinator.Contracts;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>Authenticates clients by their TLS certificates.</summary>
+internal static class ClientCertificates
+{
+    private const string CommonName = "2.5.4.3";
+    private const string OrganizationalUnit = "2.5.4.11";
+
+    private static readonly object Believed = new();
+
+    /// <summary>
+    /// Marks a connection's client certificate as trusted. Use it only after TLS validation with
+    /// <see cref="IsSignedBy"/>, because another listener of the hosting application may accept any certificate.
+    /// </summary>
+    public static ConnectionDelegate Believe(ConnectionDelegate next) => connection =>
+    {
+        connection.Items[Believed] = true;
+        return next(connection);
+    };
+
+    /// <summary>
+    /// Returns the caller's client certificate, or null if the caller presented no trusted certificate.
+    /// </summary>
+    public static X509Certificate2? Of(HttpContext context) =>
+        context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(Believed) == true ? context.Connection.ClientCertificate : null;
+
+    /// <summary>Returns whether the certificate is signed by the authority and names an identity.</summary>
+    /// <param name="authority">The authority's PEM file, which is read again for each connection.</param>
+    public static bool IsSignedBy(string authority, X509Certificate client, X509Chain? sent)
+    {
+        using X509Certificate2 own = new(client);
+        return TrustedAuthority.HasSigned(authority, own, sent, TrustedAuthority.ForClients) && IdentityOf(own, "").Name.Length > 0;
+    }
+
+    /// <summary>
+    /// Creates an identity from the certificate's subject. The common name is the identity's name, and the
+    /// organizational units are its groups.
+    /// </summary>
+    public static Identity IdentityOf(X509Certificate2 certificate, string address)
+    {
+        string[] Named(string oid) =>
+        [
+            .. certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+                .Where(part => !part.HasMultipleElements && part.GetSingleElementType().Value == oid)
+                .Select(part => part.GetSingleElementValue() ?? "")
+                .Where(Caller.IsUsable),
+        ];
+        return new Identity
+        {
+            Name = Named(CommonName).FirstOrDefault() ?? "",
+            Groups = { Caller.GroupsOf(Named(OrganizationalUnit)) },
+            Address = address,
+        };
+    }
+}

@@ -1,0 +1,74 @@
+using System.Net;
+using Coordinator.Contracts;
+using Coordinator.Silo.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>Prevents pages of other sites from calling the silo through a browser that can reach it.</summary>
+/// <remarks>
+/// A DNS rebinding request has an unknown Host header, and a cross-site request has a foreign Origin header.
+/// Command-line tools send no Origin header and always pass that check.
+/// </remarks>
+internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOrigins origins, ILogger logger)
+{
+    private const int LoggedCharactersMax = 100;
+
+    private readonly HashSet<string> _hosts =
+        new(options.AllowedHosts.Select(host => AllowedCallers.ParseHost(host) ?? host), StringComparer.OrdinalIgnoreCase);
+
+    public RequestRefusal? Check(HttpContext context)
+    {
+        HttpRequest request = context.Request;
+        // Health checks are exempt. Load balancers send no Host header or their own, and the health status is not
+        // secret.
+        if (!StatusResource.IsHealth(context) && !IsOwnHost(request.Host, context.Connection.LocalIpAddress))
+        {
+            logger.ForbiddenHost(Printable(request.Host.Value ?? ""));
+            // Use Value because ToString() throws for an invalid internationalized name.
+            return new RequestRefusal(ErrorCode.ForbiddenHost,
+                $"Host \"{request.Host.Value}\" is not allowed. Use the server's IP address, or add the name to AllowedHosts.");
+        }
+        if (request.Headers.Origin.Count == 0 || !ChangesState(context) || IsOwnOrigin(request))
+            return null;
+        logger.ForbiddenOrigin(request.Method, Printable(request.Headers.Origin.ToString()));
+        return new RequestRefusal(ErrorCode.ForbiddenOrigin,
+            $"Origin \"{request.Headers.Origin}\" is not allowed to call this server. To allow it, add it to AllowedOrigins.");
+    }
+
+    // The port is not compared. A tunnel changes the port, and DNS rebinding is detected by the name.
+    private bool IsOwnHost(HostString host, IPAddress? local)
+    {
+        if (!host.HasValue)
+            return false;
+        if (host.Host.Equals("localhost", StringComparison.OrdinalIgnoreCase))
+            return true;
+        if (_hosts.Contains(AllowedCallers.Any) || _hosts.Contains(host.Host) || _hosts.Contains(host.Value) || IsBelowAllowed(host.Host))
+            return true;
+        return IPAddress.TryParse(host.Host, out IPAddress? address)
+            && (IPAddress.IsLoopback(address) || (local is not null && address.MapToIPv6().Equals(local.MapToIPv6())));
+    }
+
+    private bool IsBelowAllowed(string name)
+    {
+        for (int dot = name.IndexOf('.', StringComparison.Ordinal); dot >= 0; dot = name.IndexOf('.', dot + 1))
+        {
+            if (_hosts.Contains($"*{name[dot..]}"))
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Makes an untrusted header safe to log by truncating it and replacing control characters.</summary>
+    private static string Printable(string header) =>
+        string.Concat(header.Take(LoggedCharactersMax).Select(c => char.IsControl(c) ? '?' : c));
+
+    private bool IsOwnOrigin(HttpRequest request) =>
+        request.Headers.Origin is [{ } origin]
+        && (origin.Equals($"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase) || origins.Contains(origin));
+
+    // A WebSocket is opened with a GET (or, in HTTP/2, a CONNECT), and browsers let any page open one.
+    private static bool ChangesState(HttpContext context) =>
+        !(HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method))
+        || context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };
+}

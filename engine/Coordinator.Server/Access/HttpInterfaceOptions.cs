@@ -1,0 +1,138 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Limits and security options for a server's HTTP and WebSocket interfaces.</summary>
+public sealed class HttpInterfaceOptions
+{
+    /// <summary>
+    /// Gets or sets the Host header values that the server accepts in addition to loopback addresses and the
+    /// connection's local address.
+    /// </summary>
+    /// <value>Names ("silo-1.example") or names with a port ("silo-1.example:7400"). The default is empty.</value>
+    public IReadOnlyList<string> AllowedHosts { get; set; } = [];
+
+    /// <summary>
+    /// Gets or sets the origins, in addition to the server's own, from which browsers are allowed to call the server.
+    /// </summary>
+    /// <value>Origins such as "https://console.example", or "*" for any origin. The default is empty.</value>
+    public IReadOnlyList<string> AllowedOrigins { get; set; } = [];
+
+    /// <summary>
+    /// Gets or sets a value indicating whether anonymous requests are rejected, except for health checks and the
+    /// console page.
+    /// </summary>
+    /// <value>
+    /// The default is <see langword="false"/>, which leaves the permissions of anonymous callers to the access policy.
+    /// </value>
+    public bool RequireAuthentication { get; set; }
+
+    /// <summary>
+    /// Gets or sets the operator token. A caller with this token has all permissions, regardless of the access policy.
+    /// </summary>
+    /// <value>The default is <see langword="null"/>, which means that the server has no operator.</value>
+    public string? OperatorToken { get; set; }
+
+    /// <summary>Gets or sets the identity provider whose JSON Web Tokens the server accepts.</summary>
+    /// <value>The default is <see langword="null"/>, which accepts no JSON Web Tokens.</value>
+    public JwtOptions? Jwt { get; set; }
+
+    /// <summary>
+    /// Gets or sets the encryption keys for secret configuration values. Each key must have at least 32 random bytes.
+    /// </summary>
+    /// <remarks>The first key encrypts, and all keys can decrypt. All servers need the same keys.</remarks>
+    public IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get; set; } = [];
+
+    /// <summary>
+    /// Gets or sets the prefixes of secret configuration keys. They apply only if <see cref="SecretKeys"/> contains a
+    /// key.
+    /// </summary>
+    /// <value>The default is "secrets/".</value>
+    public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
+
+    /// <summary>
+    /// Gets or sets the prefixes of configuration keys that can be written or deleted only if no application instance
+    /// that uses them rejects the change.
+    /// </summary>
+    /// <value>The default is empty.</value>
+    public IReadOnlyList<string> CheckedPrefixes { get; set; } = [];
+
+    /// <summary>
+    /// Gets or sets the maximum number of requests per second, across both interfaces, for each identity or for each
+    /// address of anonymous callers.
+    /// </summary>
+    /// <value>The default is 0, which means no limit.</value>
+    public int RequestsPerSecondMax { get; set; }
+
+    /// <summary>Gets or sets the maximum number of concurrent connections across both interfaces.</summary>
+    /// <value>The default is 10,000.</value>
+    public int ConnectionsMax { get; set; } = 10_000;
+
+    /// <summary>Gets or sets the maximum size of a JSON request body, in bytes.</summary>
+    /// <value>The default is 64 KiB.</value>
+    public int JsonBytesMax { get; set; } = 64 * 1024;
+
+    /// <summary>Gets or sets the maximum number of pending requests on one WebSocket connection.</summary>
+    /// <remarks>
+    /// The limit applies separately to ordinary requests, waiting acquires, releases and cancellations, and
+    /// keep-alives, so that no category can block another.
+    /// </remarks>
+    /// <value>The default is 1,024.</value>
+    public int OpenRequestsPerConnectionMax { get; set; } = 1024;
+
+    /// <summary>
+    /// Gets or sets the maximum number of sessions for which one WebSocket connection receives end notifications.
+    /// </summary>
+    /// <value>The default is 1,024.</value>
+    public int SessionsPerConnectionMax { get; set; } = 1024;
+
+    /// <summary>Gets or sets the maximum number of open watches on one WebSocket connection.</summary>
+    /// <value>The default is 1,024.</value>
+    public int WatchesPerConnectionMax { get; set; } = 1024;
+
+    /// <summary>
+    /// Gets or sets the number of bytes queued for one WebSocket client at which its watches pause and large responses
+    /// are deferred.
+    /// </summary>
+    /// <value>The default is 1 MiB.</value>
+    public int WatchBytesMax { get; set; } = 1024 * 1024;
+
+    /// <summary>Gets or sets the limit on outgoing bytes for one WebSocket client.</summary>
+    /// <remarks>
+    /// If deferred large responses exceed the limit, further reads are postponed. If the data queued for sending
+    /// exceeds the limit, the connection is closed.
+    /// </remarks>
+    /// <value>The default is 32 MiB.</value>
+    public int OutgoingBytesMax { get; set; } = 32 * 1024 * 1024;
+
+    /// <summary>Gets or sets the interval at which the server pings an idle WebSocket client.</summary>
+    /// <value>The default is 5 seconds.</value>
+    public TimeSpan PingInterval { get; set; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Gets or sets how long a WebSocket client can take to send its first frame, respond to a ping or read a message
+    /// before the server closes the connection.
+    /// </summary>
+    /// <value>The default is 10 seconds.</value>
+    public TimeSpan PingTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>Gets or sets the maximum number of concurrent HTTP event streams on the server.</summary>
+    /// <value>The default is 10,000.</value>
+    public int StreamsMax { get; set; } = 10_000;
+
+    /// <summary>
+    /// Gets or sets the maximum time between two writes to an event stream, which lets both ends detect a broken
+    /// connection.
+    /// </summary>
+    /// <value>The default is 10 seconds.</value>
+    public TimeSpan StreamSilenceMax { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// Gets or sets how long the client of an event stream can stop reading before the server closes the stream.
+    /// </summary>
+    /// <value>The default is 10 seconds.</value>
+    public TimeSpan StreamWriteTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>The maximum size of any HTTP request body, in bytes.</summary>
+    internal static int BodyBytesMax => Limits.RequestBytesMax;
+}

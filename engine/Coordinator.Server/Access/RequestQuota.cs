@@ -1,0 +1,74 @@
+using System.Threading.RateLimiting;
+using Coordinator.Contracts;
+using Coordinator.Silo.Telemetry;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>Limits the request rate of each caller on a silo.</summary>
+/// <remarks>
+/// The quota never causes a caller to lose a grant, because keep-alives, lease renewals and releases are not counted.
+/// </remarks>
+internal sealed class RequestQuota : IDisposable
+{
+    private const int FillsPerSecond = 10;
+
+    private readonly int _perSecond;
+    private readonly PartitionedRateLimiter<Caller>? _limiter;
+
+    /// <summary>Creates the quota.</summary>
+    /// <param name="perSecond">The requests allowed per second, or 0 for no limit.</param>
+    public RequestQuota(int perSecond)
+    {
+        _perSecond = perSecond;
+        if (perSecond > 0)
+            _limiter = PartitionedRateLimiter.Create<Caller, string>(caller => RateLimitPartition.GetTokenBucketLimiter(KeyOf(caller), _ => BucketOf(perSecond)));
+    }
+
+    /// <summary>Charges one request to the caller's quota.</summary>
+    /// <returns>Null if the request is allowed, otherwise the error.</returns>
+    public (ErrorCode Code, string Message)? Take(Caller caller, Command.OperationOneofCase operation) => IsReturn(operation) ? null : Take(caller);
+
+    /// <inheritdoc cref="Take(Caller, Command.OperationOneofCase)"/>
+    public (ErrorCode Code, string Message)? Take(Caller caller)
+    {
+        if (_limiter is null || caller.Identity.Operator)
+            return null;
+        using RateLimitLease lease = _limiter.AttemptAcquire(caller);
+        if (lease.IsAcquired)
+            return null;
+        RequestMetrics.RefusedByQuota("requests");
+        return (ErrorCode.Overloaded, $"{NameOf(caller)} has exceeded its quota of {_perSecond} requests per second on this server. Try again later.");
+    }
+
+    public void Dispose() => _limiter?.Dispose();
+
+    /// <summary>Returns whether the operation releases something, cancels a wait or renews a lease.</summary>
+    public static bool IsReturn(Command.OperationOneofCase operation) => operation
+        is Command.OperationOneofCase.RenewLease or Command.OperationOneofCase.ReleaseLease or Command.OperationOneofCase.ReleaseLock
+            or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
+            or Command.OperationOneofCase.HandOver;
+
+    /// <summary>
+    /// Returns the caller's partition key. Names have a prefix, so that a caller named like an address cannot use up
+    /// that address's quota.
+    /// </summary>
+    private static string KeyOf(Caller caller) => caller.Identity.Name.Length > 0 ? $"={caller.Identity.Name}" : caller.Address;
+
+    private static string NameOf(Caller caller) => caller.Identity.Name.Length > 0 ? caller.Identity.Name : $"The address {caller.Address}";
+
+    /// <summary>
+    /// Creates a token bucket that refills in small steps, so that a throttled caller waits a tenth of a second instead
+    /// of a full second.
+    /// </summary>
+    public static TokenBucketRateLimiterOptions BucketOf(int perSecond)
+    {
+        int tokens = Math.Max(1, perSecond / FillsPerSecond);
+        return new TokenBucketRateLimiterOptions
+        {
+            TokenLimit = perSecond,
+            TokensPerPeriod = tokens,
+            ReplenishmentPeriod = TimeSpan.FromSeconds((double)tokens / perSecond),
+            QueueLimit = 0,
+        };
+    }
+}

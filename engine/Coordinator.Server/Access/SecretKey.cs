@@ -1,0 +1,93 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>Encrypts and decrypts values with one key (AES-256-GCM).</summary>
+/// <remarks>
+/// A value can be decrypted only under the name that it was encrypted for. The same request always produces the same
+/// ciphertext, because retries are recognized by their bytes.
+/// </remarks>
+internal sealed class SecretKey
+{
+    public const int BytesMin = 32;
+    public const int Overhead = 4 + sizeof(uint) + NonceBytes + TagBytes;
+
+    private const int NonceBytes = 12;
+    private const int TagBytes = 16;
+
+    private readonly byte[] _encryption;
+    private readonly byte[] _nonces;
+
+    public SecretKey(ReadOnlySpan<byte> secret)
+    {
+        byte[] Derive(ReadOnlySpan<byte> secret, string purpose, int length)
+        {
+            byte[] derived = new byte[length];
+            HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, derived, salt: [], Encoding.ASCII.GetBytes($"coordinator value {purpose}"));
+            return derived;
+        }
+        _encryption = Derive(secret, "encryption", 32);
+        _nonces = Derive(secret, "nonces", 32);
+        Id = BinaryPrimitives.ReadUInt32LittleEndian(Derive(secret, "id", sizeof(uint)));
+    }
+
+    /// <summary>Identifies the key that encrypted a value without revealing the key.</summary>
+    public uint Id { get; }
+
+    /// <summary>Returns the id of the key that is used for encryption, or 0 if there are no keys.</summary>
+    public static uint IdOfFirst(IReadOnlyList<ReadOnlyMemory<byte>> secrets) => secrets.Count == 0 ? 0 : new SecretKey(secrets[0].Span).Id;
+
+    public static IReadOnlyList<uint> IdsOf(IReadOnlyList<ReadOnlyMemory<byte>> secrets) => [.. secrets.Select(secret => new SecretKey(secret.Span).Id)];
+
+    /// <summary>The prefix of every encrypted value. It is not valid text in any common file encoding.</summary>
+    private static ReadOnlySpan<byte> Mark => [0xC1, 0x00, 0xFF, 0x01];
+
+    public static bool IsEncrypted(ReadOnlySpan<byte> value) => value.Length >= Overhead && value.StartsWith(Mark);
+
+    public static uint IdOf(ReadOnlySpan<byte> encrypted) => BinaryPrimitives.ReadUInt32LittleEndian(encrypted[Mark.Length..]);
+
+    public byte[] Encrypt(string name, long sessionId, long requestId, ReadOnlySpan<byte> value)
+    {
+        byte[] label = Encoding.UTF8.GetBytes(name);
+        byte[] encrypted = new byte[Overhead + value.Length];
+        Mark.CopyTo(encrypted);
+        BinaryPrimitives.WriteUInt32LittleEndian(encrypted.AsSpan(Mark.Length), Id);
+        Span<byte> nonce = encrypted.AsSpan(Mark.Length + sizeof(uint), NonceBytes);
+        // Derive the nonce from all inputs, so that it repeats only for the same value in the same request.
+        using (var hash = IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _nonces))
+        {
+            Span<byte> numbers = stackalloc byte[3 * sizeof(long)];
+            BinaryPrimitives.WriteInt64LittleEndian(numbers, sessionId);
+            BinaryPrimitives.WriteInt64LittleEndian(numbers[sizeof(long)..], requestId);
+            BinaryPrimitives.WriteInt64LittleEndian(numbers[(2 * sizeof(long))..], label.Length);
+            hash.AppendData(numbers);
+            hash.AppendData(label);
+            hash.AppendData(value);
+            hash.GetHashAndReset().AsSpan(0, NonceBytes).CopyTo(nonce);
+        }
+        using AesGcm aes = new(_encryption, TagBytes);
+        aes.Encrypt(nonce, value, encrypted.AsSpan(Overhead), encrypted.AsSpan(Overhead - TagBytes, TagBytes), label);
+        return encrypted;
+    }
+
+    /// <summary>Decrypts a value.</summary>
+    /// <returns>The plaintext, or null if the value was altered or was encrypted for another name.</returns>
+    public byte[]? Decrypt(string name, ReadOnlySpan<byte> encrypted)
+    {
+        byte[] value = new byte[encrypted.Length - Overhead];
+        using AesGcm aes = new(_encryption, TagBytes);
+        try
+        {
+            aes.Decrypt(
+                encrypted.Slice(Mark.Length + sizeof(uint), NonceBytes), encrypted[Overhead..], encrypted.Slice(Overhead - TagBytes, TagBytes),
+                value, Encoding.UTF8.GetBytes(name));
+            return value;
+        }
+        catch (AuthenticationTagMismatchException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,173 @@
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Silo.Http;
+using Google.Protobuf;
+using Google.Protobuf.Collections;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>
+/// Encrypts the values of secret keys before they are proposed, and decrypts them for authorized readers.
+/// </summary>
+/// <remarks>
+/// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
+/// links between silos. A caller never receives ciphertext in place of a value.
+/// </remarks>
+/// <param name="keys">
+/// The encryption keys. The first encrypts, and all decrypt. Without keys, values are stored as plaintext unless
+/// another silo encrypts.
+/// </param>
+/// <param name="prefixes">The prefixes of secret configuration keys.</param>
+/// <param name="others">The keys that other silos encrypt with.</param>
+internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloSecretKey>> others)
+{
+    private IReadOnlyList<SecretKey> Keys => keys();
+
+    public static SecretValues Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
+    {
+        // The keys in the options can change while the silo runs.
+        KeysOf known = new(options.SecretKeys);
+        return new(
+            () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,
+            () => gateways[0].SecretKeys());
+    }
+
+    public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
+
+    /// <summary>
+    /// Returns whether the entry is secret. If this silo has no key, an entry is secret if another silo has encrypted
+    /// it.
+    /// </summary>
+    public bool IsSecret(ConfigEntry entry) => Keys.Count > 0 ? IsSecret(entry.Key) : IsEncrypted(entry);
+
+    /// <summary>
+    /// Returns the command with its secret values encrypted. The original is not modified, because it may be sent
+    /// again.
+    /// </summary>
+    public Command Protect(Command command)
+    {
+        if (Keys.Count == 0 || command.OperationCase is not (Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.Transaction)
+            || !PutsOf(command).Any(MustEncrypt))
+        {
+            return command;
+        }
+
+        Command protectedOne = command.Clone();
+        foreach (PutConfig put in PutsOf(protectedOne).Where(MustEncrypt))
+        {
+            put.Value = UnsafeByteOperations.UnsafeWrap(
+                Keys[0].Encrypt(put.Key, command.SessionId, command.RequestId, put.Value.Span));
+        }
+        return protectedOne;
+    }
+
+    /// <summary>
+    /// Validates a command that involves secret values. Encrypted values cannot be compared, because each write
+    /// produces different ciphertext.
+    /// </summary>
+    public (ErrorCode Code, string Message)? Check(Command command)
+    {
+        if (command.Transaction?.Compares.FirstOrDefault(compare => compare.TargetCase == Compare.TargetOneofCase.Value && IsSecret(compare.Key)) is { } compared)
+            return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
+        if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
+            return CheckWithoutKey(bare);
+        if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
+            return (ErrorCode.ValueTooLarge, $"The value is {put.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - SecretKey.Overhead} bytes.");
+        return null;
+    }
+
+    public CommandAnswer Reveal(CommandAnswer answer)
+    {
+        if (answer.Result?.Operations.Any(operation => IsEncrypted(operation.Entry)) != true)
+            return answer;
+        CommandAnswer revealed = answer.Clone();
+        return RevealAll(revealed.Result.Operations.Select(operation => operation.Entry)) is { } unreadable
+            ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"The command was applied, but {unreadable.Message}" }
+            : revealed;
+    }
+
+    /// <summary>Decrypts the values in a query response.</summary>
+    /// <param name="showsSecrets">
+    /// False to leave the values of secret keys encrypted because no caller will see them.
+    /// </param>
+    public QueryAnswer Reveal(QueryAnswer answer, bool showsSecrets = true)
+    {
+        bool IsShown(ConfigEntry entry) => showsSecrets || !IsSecret(entry);
+        if (!answer.Entries.Any(entry => IsShown(entry) && IsEncrypted(entry)))
+            return answer;
+        QueryAnswer revealed = answer.Clone();
+        return RevealAll(revealed.Entries.Where(IsShown)) is { } unreadable
+            ? new QueryAnswer { Position = answer.Position, Error = unreadable.Code, Message = unreadable.Message }
+            : revealed;
+    }
+
+    public WatchPage Reveal(WatchPage page)
+    {
+        if (!page.Events.Any(one => IsEncrypted(one.Entry) || IsEncrypted(one.Previous)))
+            return page;
+        WatchPage revealed = page.Clone();
+        return RevealAll(revealed.Events.SelectMany(one => new[] { one.Entry, one.Previous })) is { } unreadable
+            ? new WatchPage { Position = page.Position, Error = unreadable.Code, Message = unreadable.Message }
+            : revealed;
+    }
+
+    private static IEnumerable<PutConfig> PutsOf(Command command) => command.OperationCase switch
+    {
+        Command.OperationOneofCase.PutConfig => [command.PutConfig],
+        Command.OperationOneofCase.Transaction => PutsOf(command.Transaction.Then).Concat(PutsOf(command.Transaction.Else)),
+        _ => [],
+    };
+
+    private static IEnumerable<PutConfig> PutsOf(RepeatedField<ConfigOperation> operations) =>
+        operations.Where(operation => operation.OperationCase == ConfigOperation.OperationOneofCase.Put).Select(operation => operation.Put);
+
+    // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
+    private bool MustEncrypt(PutConfig put) => IsBelowPrefix(put.Key) || SecretKey.IsEncrypted(put.Value.Span);
+
+    // A rollout can contain secret values, so it counts as secret whenever any silo has a key.
+    private bool IsBelowPrefix(string key) =>
+        prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
+
+    /// <summary>
+    /// Validates a write of a secret value on a silo that has no key. StorageUnavailable makes the .NET client try
+    /// another silo.
+    /// </summary>
+    private (ErrorCode Code, string Message)? CheckWithoutKey(PutConfig put) => others() is [var other, ..]
+        ? (ErrorCode.StorageUnavailable,
+            $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. Configure it with the key file of server {other.Silo}.")
+        : SecretKey.IsEncrypted(put.Value.Span)
+            ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
+            : null;
+
+    private static bool IsEncrypted(ConfigEntry? entry) => entry is not null && SecretKey.IsEncrypted(entry.Value.Span);
+
+    /// <summary>Decrypts the entries in place.</summary>
+    /// <returns>Null on success, otherwise an error that names the unreadable value.</returns>
+    private (ErrorCode Code, string Message)? RevealAll(IEnumerable<ConfigEntry?> entries)
+    {
+        if (entries.FirstOrDefault(entry => !TryReveal(entry)) is not { } unreadable)
+            return null;
+        uint id = SecretKey.IdOf(unreadable.Value.Span);
+        bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
+        return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,
+            $"the secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered.");
+    }
+
+    private bool TryReveal(ConfigEntry? entry)
+    {
+        if (!IsEncrypted(entry))
+            return true;
+        uint id = SecretKey.IdOf(entry!.Value.Span);
+        if (Keys.FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
+            return false;
+        entry.Value = UnsafeByteOperations.UnsafeWrap(value);
+        return true;
+    }
+
+    private sealed class KeysOf(IReadOnlyList<ReadOnlyMemory<byte>> given)
+    {
+        public IReadOnlyList<SecretKey> Keys { get; } = [.. given.Select(key => new SecretKey(key.Span))];
+
+        public bool IsMadeOf(IReadOnlyList<ReadOnlyMemory<byte>> others) => ReferenceEquals(given, others);
+    }
+}

@@ -1,0 +1,72 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>
+/// Throttles token lookups from one address. A few per second run immediately. The rest run sequentially instead of
+/// being rejected, because another caller at the address may have a valid token. This type is thread-safe.
+/// </summary>
+internal sealed class TokenSender(TimeProvider time)
+{
+    public const int PerSecondMax = 20;
+
+    /// <summary>The maximum number of queued lookups. Further lookups are rejected.</summary>
+    public const int LineMax = 100;
+
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private long _since = time.GetTimestamp();
+    private int _count;
+    private int _inLine;
+    private Task _last = Task.CompletedTask;
+
+    /// <summary>
+    /// Counts a token before its lookup, because many can arrive before the first is known to be invalid.
+    /// </summary>
+    /// <returns>False if the limit for the current second has been reached.</returns>
+    public bool TryCount()
+    {
+        lock (_lock)
+        {
+            if (time.GetElapsedTime(_since) >= Second)
+                (_since, _count) = (time.GetTimestamp(), 0);
+            if (_count == PerSecondMax)
+                return false;
+            _count++;
+            return true;
+        }
+    }
+
+    /// <summary>Undoes the count for a token that turned out to be valid.</summary>
+    public void TakeBack()
+    {
+        lock (_lock)
+            _count = Math.Max(_count - 1, 0);
+    }
+
+    /// <summary>Runs the lookup after all previously queued lookups have completed.</summary>
+    public async Task<QueryAnswer> AskInTurnAsync(Func<Task<QueryAnswer>> ask)
+    {
+        TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task before;
+        lock (_lock)
+        {
+            if (_inLine == LineMax)
+                return new QueryAnswer { Error = ErrorCode.Overloaded };
+            _inLine++;
+            (before, _last) = (_last, answered.Task);
+        }
+        try
+        {
+            await before;
+            return await ask();
+        }
+        finally
+        {
+            lock (_lock)
+                _inLine--;
+            answered.SetResult();
+        }
+    }
+}

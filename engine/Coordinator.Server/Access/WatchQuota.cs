@@ -1,0 +1,75 @@
+using System.Collections.Concurrent;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>
+/// Counts each identity's open watches across all of its connections to this silo, and enforces the watch quota.
+/// </summary>
+/// <remarks>
+/// Each successful entry must be matched by exactly one call to <see cref="Leave"/>. The watches that a client needs
+/// for its session and jobs are not counted. Neither is the rollout watch, which every application opens alongside its
+/// settings watch. This type is thread-safe.
+/// </remarks>
+internal sealed class WatchQuota(TimeProvider? time = null)
+{
+    /// <summary>How long a limit is cached. The previous limit can apply for this long after a policy change.</summary>
+    public static readonly TimeSpan KnownFor = TimeSpan.FromSeconds(3);
+
+    private const int KnownMax = 10_000;
+
+    private readonly TimeProvider _time = time ?? TimeProvider.System;
+    private readonly ConcurrentDictionary<string, (long? Limit, long At)> _limits = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, int> _open = new(StringComparer.Ordinal);
+
+    /// <summary>
+    /// Returns the identity's number of open watches. An empty name stands for all anonymous callers together.
+    /// </summary>
+    public int OpenOf(string identity) => _open.GetValueOrDefault(identity);
+
+    public static bool IsCounted(Watch watch) => watch.WatchCase is not (Watch.WatchOneofCase.Session or Watch.WatchOneofCase.Jobs)
+        && !(watch.Config is { } config && ReleaseNames.IsRelease(config.Key));
+
+    /// <summary>Counts a new watch against the caller's quota.</summary>
+    /// <returns>
+    /// The exceeded quota, or null if the watch is allowed. In that case, call <see cref="Leave"/> exactly once.
+    /// </returns>
+    public async Task<ExceededQuota?> EnterAsync(GroupGateway group, Identity who, CancellationToken abandoned)
+    {
+        long? limit = who.Operator ? null : await FindLimitAsync(group, who, abandoned);
+        if (_open.AddOrUpdate(who.Name, 1, (_, open) => open + 1) <= (limit ?? long.MaxValue))
+            return null;
+        Leave(who);
+        return new ExceededQuota { Kind = QuotaKind.Watches, Limit = limit!.Value, Identity = who.Name };
+    }
+
+    public void Leave(Identity who)
+    {
+        if (_open.AddOrUpdate(who.Name, 0, (_, open) => open - 1) == 0)
+            _open.TryRemove(KeyValuePair.Create(who.Name, 0));
+    }
+
+    /// <summary>
+    /// Reads the limit from a local replica, without a quorum. If the read fails, the last known limit applies, or no
+    /// limit if none is known.
+    /// </summary>
+    private async Task<long?> FindLimitAsync(GroupGateway group, Identity who, CancellationToken abandoned)
+    {
+        string key = $"{who.Name}\n{string.Join('\n', who.Groups)}";
+        bool isKnown = _limits.TryGetValue(key, out (long? Limit, long At) known);
+        if (isKnown && _time.GetElapsedTime(known.At) < KnownFor)
+            return known.Limit;
+        QueryAnswer answer = await group.QueryAsync(
+            new Query { Serializable = true, Identity = who, ListQuotas = new ListQuotas { Own = true } }, abandoned);
+        if (answer.Error != ErrorCode.Ok)
+            return known.Limit;
+        QuotaAmount? watches = answer.Quotas.Where(use => !use.HasPrefix).SelectMany(use => use.Amounts)
+            .FirstOrDefault(amount => amount is { Kind: QuotaKind.Watches, HasLimit: true });
+        long? limit = answer.QuotasEnforced ? watches?.Limit : null;
+        if (_limits.Count >= KnownMax)
+            _limits.Clear();
+        _limits[key] = (limit, _time.GetTimestamp());
+        return limit;
+    }
+}

@@ -1,0 +1,21 @@
+using System.Collections.Concurrent;
+
+namespace Coordinator.Silo.Access;
+
+/// <summary>
+/// Limits, per source address, the load that invalid tokens put on the group. Any caller can invent tokens, and proving
+/// one invalid requires a quorum read. This type is thread-safe.
+/// </summary>
+internal sealed class WrongTokens(TimeProvider time)
+{
+    private const int AddressesMax = 10_000;
+
+    private readonly ConcurrentDictionary<string, TokenSender> _senders = new(StringComparer.Ordinal);
+
+    public TokenSender SenderAt(string address)
+    {
+        if (_senders.Count >= AddressesMax)
+            _senders.Clear();
+        return _senders.GetOrAdd(address, _ => new TokenSender(time));
+    }
+}

@@ -1,0 +1,72 @@
+// Reads and writes configuration keys, at the current or an earlier revision.
+
+import { call, get, pathOf } from './api.js';
+
+/** Loads a key, or returns null if it does not exist. `text` is null if the value is not valid UTF-8. */
+export async function loadKey(key, { revision, signal } = {}) {
+  try {
+    const response = await get(pathOf('config', key), { revision }, signal);
+    const bytes = new Uint8Array(await response.arrayBuffer());
+    return {
+      key,
+      bytes,
+      text: textOf(bytes),
+      contentType: response.headers.get('Content-Type') ?? '',
+      version: Number(response.headers.get('X-Coordinator-Version')),
+      modifyRevision: Number(response.headers.get('X-Coordinator-Modify-Revision')),
+      modifiedAt: response.headers.get('X-Coordinator-Modified-At'),
+      createRevision: Number(response.headers.get('X-Coordinator-Create-Revision')),
+      session: response.headers.get('X-Coordinator-Session'),
+      isSecret: response.headers.get('X-Coordinator-Secret') === 'true',
+    };
+  } catch (error) {
+    if (error.code === 'KeyNotFound') return null;
+    throw error;
+  }
+}
+
+/**
+ * Loads up to `count` versions of a key that precede `entry`, newest first. `isWhole` is true if no earlier version
+ * exists.
+ * @param known versions that are already loaded and need no request
+ */
+export async function loadHistory(entry, count, known, signal) {
+  const states = [];
+  let last = entry;
+  try {
+    while (states.length < count) {
+      // The history ends at version 1, even if a deleted key had the same name.
+      if (last.version === 1) return { states, isWhole: true };
+      last = known.find(isBefore(last)) ?? (await loadKey(entry.key, { revision: last.modifyRevision - 1, signal }));
+      if (!last) return { states, isWhole: true };
+      states.push(last);
+    }
+  } catch (error) {
+    if (error.code !== 'Compacted') throw error;
+    return { states, isWhole: false, isCompacted: true };
+  }
+  return { states, isWhole: last.version === 1 };
+}
+
+/** Version numbers restart when a key is recreated, so the create revision must match too. */
+const isBefore = next => state => state.createRevision === next.createRevision && state.version === next.version - 1;
+
+/** @param revision the expected revision of the last change, or 0 if the key must not exist */
+export async function saveKey(key, text, contentType, revision) {
+  const response = await call('PUT', pathOf('config', key), {
+    query: { expectedRevision: revision },
+    body: text,
+    headers: { 'Content-Type': contentType },
+  });
+  return response.json();
+}
+
+export const deleteKey = (key, revision) => call('DELETE', pathOf('config', key), { query: { expectedRevision: revision } });
+
+function textOf(bytes) {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return null;
+  }
+}

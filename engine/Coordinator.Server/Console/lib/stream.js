@@ -1,0 +1,55 @@
+// Reads server-sent events with fetch, because EventSource cannot send a token. Reconnects automatically and resumes
+// after the last received event.
+
+import { address, headers } from './api.js';
+
+const RETRY_MS = 1500;
+
+/** Calls `onEvent` with each event's name and data until `signal` is aborted. */
+export async function follow(path, query, signal, onEvent) {
+  let last = null;
+  while (!signal.aborted) {
+    try {
+      const response = await fetch(address(path, query), {
+        headers: headers({ Accept: 'text/event-stream, */*', ...(last === null ? {} : { 'Last-Event-ID': last }) }),
+        signal,
+        cache: 'no-store',
+      });
+      // After 410 the history is compacted, so restart from the present. The view's own reads report permanent errors.
+      if (response.status === 410) last = null;
+      else if (response.status >= 400 && response.status < 500 && response.status !== 429) return;
+      if (response.ok) {
+        for await (const event of eventsOf(response.body)) {
+          last = event.id ?? last;
+          if (event.name !== 'progress' && event.name !== 'error') onEvent(event.name, event.data);
+        }
+      }
+    } catch {
+      // The server or the network failed. Reconnect after the delay.
+    }
+    if (signal.aborted) return;
+    await new Promise(next => setTimeout(next, RETRY_MS));
+  }
+}
+
+async function* eventsOf(body) {
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  let text = '';
+  for (;;) {
+    const { done, value } = await reader.read();
+    if (done) return;
+    text += value;
+    const events = text.split('\n\n');
+    text = events.pop();
+    for (const event of events) {
+      const fields = { data: '' };
+      for (const line of event.split('\n')) {
+        const [, name, content] = /^(\w+): ?(.*)$/.exec(line) ?? [];
+        if (name === 'data') fields.data += content;
+        else if (name === 'id') fields.id = content;
+        else if (name === 'event') fields.name = content;
+      }
+      if (fields.name) yield fields;
+    }
+  }
+}

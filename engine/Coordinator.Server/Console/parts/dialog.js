@@ -1,0 +1,96 @@
+// A confirmation dialog that describes an action, runs it and shows any error.
+
+import { h, render } from '../lib/dom.js';
+import { note } from './words.js';
+
+/**
+ * @param body the exact effect of the action
+ * @param fields { name, title, hint, value, required }, with `options` for a select or `suggestions` for a text input
+ * @param run performs the action with the field values; if it throws, the dialog shows the error and stays open
+ * @returns whether the action was performed
+ */
+export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
+  const opener = document.activeElement;
+  const dialog = document.body.appendChild(document.createElement('dialog'));
+  dialog.setAttribute('aria-labelledby', 'dialog-title');
+  let state = { isBusy: false, error: null },
+    isDone = false;
+  const draw = changes => {
+    state = { ...state, ...changes };
+    render(
+      dialog,
+      h(
+        'form',
+        { onSubmit: submit },
+        h('h2', { id: 'dialog-title' }, title),
+        body,
+        fields.map((field, i) =>
+          h(
+            'label',
+            { class: 'field' },
+            field.title,
+            field.options
+              ? h(
+                  'select',
+                  { name: field.name, autofocus: i === 0 },
+                  field.options.map(([value, text]) => h('option', { value, selected: value === field.value }, text)),
+                )
+              : h('input', {
+                  name: field.name,
+                  value: field.value ?? '',
+                  required: field.required,
+                  maxlength: 500,
+                  autocomplete: 'off',
+                  autofocus: i === 0,
+                  list: field.suggestions && `${field.name}-list`,
+                }),
+            field.suggestions &&
+              h(
+                'datalist',
+                { id: `${field.name}-list` },
+                field.suggestions.map(value => h('option', { value })),
+              ),
+            field.hint && h('small', null, field.hint),
+          ),
+        ),
+        state.error && note('bad', state.error),
+        h(
+          'div',
+          { class: 'actions' },
+          h('button', { type: 'submit', class: tone, disabled: state.isBusy }, state.isBusy ? 'Working…' : confirm),
+          // A request that has been sent cannot be canceled.
+          h('button', { type: 'button', onClick: () => dialog.close(), disabled: state.isBusy, autofocus: fields.length === 0 }, 'Cancel'),
+        ),
+      ),
+    );
+  };
+  async function submit(event) {
+    event.preventDefault();
+    const values = Object.fromEntries(new FormData(event.target));
+    draw({ isBusy: true, error: null });
+    try {
+      await run(values);
+      isDone = true;
+      dialog.close();
+    } catch (error) {
+      draw({ isBusy: false, error: error.message });
+    }
+  }
+  // Block Escape and a phone's back gesture while busy. Browsers ignore a second prevented cancel event, so the key
+  // press is prevented too.
+  dialog.addEventListener('cancel', event => state.isBusy && event.preventDefault());
+  dialog.addEventListener('keydown', event => event.key === 'Escape' && state.isBusy && event.preventDefault());
+  // Close on navigation, because the dialog belongs to its page. A busy dialog stays open to report the result.
+  const leave = () => state.isBusy || dialog.close();
+  addEventListener('hashchange', leave);
+  draw({});
+  dialog.showModal();
+  return new Promise(resolve =>
+    dialog.addEventListener('close', () => {
+      removeEventListener('hashchange', leave);
+      dialog.remove();
+      if (opener?.isConnected) opener.focus();
+      resolve(isDone);
+    }),
+  );
+}

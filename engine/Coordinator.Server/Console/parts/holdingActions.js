@@ -1,0 +1,123 @@
+// Dialogs that request a release, force a release or hand over the leadership of an election.
+
+import { h } from '../lib/dom.js';
+import { collectionOf, pathOf, send } from '../lib/api.js';
+import { duration, plural } from '../lib/format.js';
+import { ask } from './dialog.js';
+import { holderOf, index, joined, label, note, sessionLink } from './words.js';
+
+/**
+ * Describes the affected holders. Holders that were granted together share a token, and the action applies to all of
+ * them.
+ */
+function holding(resource, { token, heldSeconds }, whatAllDo) {
+  const holders = resource.holders.filter(one => one.token === token);
+  return [
+    h(
+      'p',
+      null,
+      'The ',
+      resource.kind,
+      ' ',
+      h('b', { class: 'name' }, resource.name),
+      ' is held by ',
+      joined(
+        holders.map(one => [holderOf(one), one.label && [' ', label(one.label)]]),
+        ' and ',
+      ),
+      ' for ',
+      duration(heldSeconds),
+      ', with token ',
+      index(token),
+      '.',
+    ),
+    holders.length > 1 && note('warn', `These holders were granted together and share one token. All of them ${whatAllDo}.`),
+  ];
+}
+
+export const requestRelease = (resource, holder) =>
+  ask({
+    title: 'Request a release?',
+    body: [
+      holding(resource, holder, 'receive the request'),
+      h(
+        'p',
+        null,
+        holder.leaseId
+          ? 'A lease has no session, so the holder is not notified. Your reason is shown with the lease.'
+          : 'The holder receives your reason and can release the resource when it is ready. The release is not forced.',
+      ),
+    ],
+    fields: [{ name: 'reason', title: 'Reason', required: true }],
+    confirm: 'Request release',
+    run: ({ reason }) =>
+      send('POST', `${pathOf(collectionOf(resource.kind), resource.name)}/request-release`, { token: holder.token, reason }),
+  });
+
+export const forceRelease = (resource, holder) =>
+  ask({
+    title: `Force the release of this ${resource.kind}?`,
+    body: [
+      holding(resource, holder, 'lose the resource'),
+      h(
+        'ul',
+        null,
+        h('li', null, h('b', null, 'The holder loses the resource immediately.'), ' Any work that it continues is unprotected.'),
+        h('li', null, nextInLine(resource)),
+        h(
+          'li',
+          null,
+          h('b', null, "The holder's process is not stopped."),
+          ' A system that checks fencing tokens rejects its writes after seeing a token higher than ',
+          index(holder.token),
+          '. Other systems can receive writes from the old and the new holder at the same time.',
+        ),
+      ),
+    ],
+    fields: [{ name: 'reason', title: 'Reason', required: true, hint: 'Recorded in the log of forced releases.' }],
+    confirm: 'Force release',
+    tone: 'danger',
+    run: ({ reason }) =>
+      send('POST', `${pathOf(collectionOf(resource.kind), resource.name)}/force-release`, { token: holder.token, reason }),
+  });
+
+export const handOver = (election, candidate) => {
+  const [leader] = election.holders;
+  return ask({
+    title: 'Make this candidate the leader?',
+    body: [
+      h(
+        'p',
+        null,
+        sessionLink(candidate.sessionId, candidate.sessionMetadata),
+        ' becomes the leader of ',
+        h('b', { class: 'name' }, election.name),
+        ' immediately, regardless of its position in the queue.',
+      ),
+      h(
+        'p',
+        null,
+        holderOf(leader),
+        ' loses the leadership. Its process is notified but not stopped.',
+        ' A system that checks fencing tokens rejects its writes after seeing a token higher than ',
+        index(leader.token),
+        '.',
+      ),
+    ],
+    confirm: 'Hand over',
+    tone: 'danger',
+    run: () =>
+      send('POST', `${pathOf('elections', election.name)}/hand-over`, {
+        sessionId: leader.sessionId,
+        token: leader.token,
+        toSessionId: candidate.sessionId,
+      }),
+  });
+};
+
+function nextInLine(resource) {
+  const [first, ...others] = resource.waiters ?? [];
+  if (!first) return 'There are no waiters.';
+  const who = first.sessionMetadata || first.label || `session ${first.sessionId}`;
+  return [h('b', null, who), ' is next in the queue', others.length > 0 && `, ahead of ${plural(others.length, 'other')}`, '.'];
+}

@@ -1,0 +1,68 @@
+// The peers of a group and a summary of the group's health.
+
+import { h } from '../lib/dom.js';
+import { moment, number, plural } from '../lib/format.js';
+import { table } from './table.js';
+
+/** A lag below this number of entries is normal for replication in progress and is not shown. */
+const LAG_MIN = 100;
+
+/** @returns 'bad' if the group is unavailable, 'warn' if it is degraded, otherwise 'good' */
+export const toneOf = group =>
+  group.leader === null || group.votersCaughtUp * 2 <= group.voters
+    ? 'bad'
+    : group.grantsHeldBackUntil || (group.failuresTolerated === 0 && group.voters > 1) || group.votersCaughtUp < group.voters
+      ? 'warn'
+      : 'good';
+
+/** Describes the grace period after a restore. */
+export const heldBack = until => `The cluster was restored, so no locks are granted until ${moment(until)}.`;
+
+export function verdictOf(group) {
+  const peers = `${group.votersCaughtUp} of ${plural(group.voters, 'voter')} ${group.voters === 1 ? 'has' : 'have'} caught up`;
+  if (group.leader === null) return `No leader: requests wait or are rejected. ${peers}.`;
+  if (group.grantsHeldBackUntil) return `${heldBack(group.grantsHeldBackUntil)} ${peers}.`;
+  if (group.voters === 1) return 'The group has a single peer. If that peer fails, the group is unavailable until it recovers.';
+  if (group.failuresTolerated === 0) return `One more failure makes the group unavailable: ${peers}.`;
+  return `Healthy. ${spareOf(group)}`;
+}
+
+/** Describes how many failures a healthy group tolerates. */
+export const spareOf = group =>
+  `The group tolerates ${plural(group.failuresTolerated, 'peer failure')}. ${group.votersCaughtUp} of ${plural(group.voters, 'voter')} have caught up.`;
+
+export const peersTable = (group, actionsOf) =>
+  table(
+    `Peers of group ${group.group}`,
+    ['Peer', 'State', 'Location', '#Lag', ...(actionsOf ? [''] : [])],
+    group.peers.map(peer => ({
+      key: peer.peer,
+      cells: [
+        h('span', null, `Peer ${peer.peer}`),
+        [
+          h('span', { class: `state ${stateTone(peer)}` }, peer.state),
+          peer.role === 'learner' && ' (non-voting)',
+          peer.detail && h('small', { class: 'detail' }, peer.detail),
+        ],
+        [peer.silo && h('span', { class: 'who' }, peer.silo), peer.database && h('small', null, ` ${peer.database}`)],
+        lagOf(group, peer),
+        ...(actionsOf ? [h('span', { class: 'actions' }, actionsOf(peer))] : []),
+      ],
+    })),
+    'This server knows of no peers.',
+  );
+
+const stateTone = ({ state }) =>
+  state === 'leader'
+    ? 'lead'
+    : state === 'follower' || state === 'learner'
+      ? 'good'
+      : ['quarantined', 'stopped', 'lost'].includes(state)
+        ? 'bad'
+        : 'warn';
+
+function lagOf(group, peer) {
+  if (['unknown', 'stopped', 'lost'].includes(peer.state)) return '–';
+  const lag = Math.max(0, group.commitIndex - peer.appliedIndex);
+  return lag < LAG_MIN ? h('span', { class: 'quiet' }, 'none') : h('b', { class: 'late' }, `${number(lag)} entries`);
+}

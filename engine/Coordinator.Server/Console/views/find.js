@@ -1,0 +1,130 @@
+// Shows search results. A single result or an exact name match opens directly.
+
+import { collectionOf, find, pathOf } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { loadKey } from '../lib/keys.js';
+import { asksForRights } from '../lib/rights.js';
+import { link } from '../lib/router.js';
+import { searchHoldings, searchKeys } from '../lib/search.js';
+import { table } from '../parts/table.js';
+import { holderOf, kindTag, label, resourceLink } from '../parts/words.js';
+
+const SESSIONS_SHOWN = 8;
+const KINDS = ['lock', 'semaphore', 'election', 'lease'],
+  SHOWN = 50;
+
+export const findView = ({ parts: [text] }) => ({
+  title: `Find “${text}”`,
+  isOnce: true,
+  async load(signal) {
+    const target = await exactly(text, signal);
+    if (target) return leave(target);
+    const [{ items: holdings, more }, { items: keys, more: moreKeys }] = await Promise.all([
+      allowed(searchHoldings({ text }, SHOWN, signal)),
+      allowed(searchKeys({ text }, SHOWN, signal)),
+    ]);
+    const sessions = sessionsOf(holdings, text);
+    // All results belong to one session whose name matches, so open that session.
+    if (sessions.length === 1 && keys.length === 0 && !more && holdings.every(one => !contains(one.name, text) && isOf(one, sessions[0])))
+      return leave(link('sessions', sessions[0].id));
+    if (holdings.length === 1 && keys.length === 0) return leave(link('held', holdings[0].kind, holdings[0].name));
+    if (keys.length === 1 && holdings.length === 0) return leave(link('key', keys[0].key));
+    return { holdings, more, keys, moreKeys, sessions };
+  },
+  draw: found =>
+    found && [
+      found.holdings.length + found.keys.length === 0 &&
+        h(
+          'p',
+          { class: 'answer' },
+          asksForRights()
+            ? 'No resources, sessions, labels or keys that you have permission to view match the search.'
+            : 'No resources, sessions, labels or keys match the search.',
+        ),
+      found.sessions.length > 0 &&
+        h(
+          'section',
+          null,
+          h('h2', null, 'Sessions'),
+          table(
+            'Sessions',
+            ['Session'],
+            found.sessions.slice(0, SESSIONS_SHOWN).map(session => ({
+              key: session.id,
+              cells: [h('a', { class: 'who', href: link('sessions', session.id) }, session.metadata)],
+            })),
+          ),
+        ),
+      found.holdings.length > 0 &&
+        h(
+          'section',
+          null,
+          h('h2', null, 'Matching resources'),
+          table(
+            'Matching resources',
+            ['Name', 'Held by', '#Waiting'],
+            found.holdings.map(resource => ({
+              key: `${resource.kind}:${resource.name}`,
+              cells: [
+                [resourceLink(resource), ' ', kindTag(resource.kind)],
+                resource.holders.slice(0, 1).map(holder => [holderOf(holder), ' ', label(holder.label)]),
+                String(resource.waiters?.length ?? 0),
+              ],
+            })),
+          ),
+          found.more && moreAt(link('held', { text })),
+        ),
+      found.keys.length > 0 &&
+        h(
+          'section',
+          null,
+          h('h2', null, 'Keys'),
+          table(
+            'Keys',
+            ['Key'],
+            found.keys.map(entry => ({ key: entry.key, cells: [h('a', { class: 'name', href: link('key', entry.key) }, entry.key)] })),
+          ),
+          found.moreKeys && moreAt(link('config', { text })),
+        ),
+    ],
+});
+
+const moreAt = target => h('p', null, 'There are more results: ', h('a', { href: target }, 'see all'), '.');
+
+/** Replaces the search in the browser history, so that Back does not redirect again. */
+function leave(target) {
+  location.replace(target);
+  return null;
+}
+
+async function exactly(text, signal) {
+  if (/^(\d+-)?\d+$/.test(text) && (await find(`v1/sessions/${text}`, {}, signal).catch(() => null))) return link('sessions', text);
+  const isName = !/^\/|\/$|\/\/|(^|\/)\.{1,2}(\/|$)/.test(text);
+  if (!isName) return text.endsWith('/') ? link('config', text) : null;
+  // Ignore errors, because the caller may have permission for only some kinds.
+  const held = await Promise.all(KINDS.map(kind => find(pathOf(collectionOf(kind), text), {}, signal).catch(() => null)));
+  const kinds = KINDS.filter((_, i) => held[i]);
+  if (kinds.length === 1) return link('held', kinds[0], text);
+  return kinds.length === 0 && (await loadKey(text, { signal }).catch(() => null)) ? link('key', text) : null;
+}
+
+/** Treats a denied search as empty, because the caller may have permission for only resources or only keys. */
+const allowed = search =>
+  search.catch(error => {
+    if (error.status === 403 || error.status === 401) return { items: [], more: false };
+    throw error;
+  });
+
+const partiesOf = resource => [...resource.holders, ...(resource.waiters ?? [])];
+
+const isOf = (resource, session) => partiesOf(resource).some(one => one.sessionId === session.id);
+
+function sessionsOf(holdings, text) {
+  const sessions = new Map();
+  for (const one of holdings.flatMap(partiesOf)) {
+    if (one.sessionId && contains(one.sessionMetadata ?? '', text)) sessions.set(one.sessionId, one.sessionMetadata);
+  }
+  return [...sessions].map(([id, metadata]) => ({ id, metadata }));
+}
+
+const contains = (words, text) => words.toLowerCase().includes(text.toLowerCase());

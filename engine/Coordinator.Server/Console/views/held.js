@@ -1,0 +1,106 @@
+// Lists resources of every kind that have holders or waiters. The server filters and pages the list.
+
+import { h } from '../lib/dom.js';
+import { duration, number } from '../lib/format.js';
+import { link, replace } from '../lib/router.js';
+import { searchHoldings } from '../lib/search.js';
+import { everyMsOf, loadGroups } from '../parts/groups.js';
+import { showMore, table } from '../parts/table.js';
+import { holderOf, index, kindTag, label, resourceLink } from '../parts/words.js';
+
+const PAGE = 100;
+
+export function heldView({ query, refresh }) {
+  const filter = { text: '', kind: '', waited: '', ...query };
+  let pages = 1,
+    typed = filter.text,
+    groups = 1;
+  const change = changes => {
+    Object.assign(filter, changes);
+    pages = 1;
+    replace(link('held', { ...filter }));
+    refresh();
+  };
+  return {
+    title: 'Locks',
+    heading: 'Locks, semaphores, elections, leases',
+    // A text search makes the server scan all names, so it is polled less often.
+    get everyMs() {
+      return everyMsOf(groups, filter.text ? 10000 : 2000);
+    },
+    async load(signal) {
+      groups = await loadGroups(signal);
+      return searchHoldings(filter, PAGE * pages, signal);
+    },
+    draw: ({ items, more }) => [
+      h(
+        'form',
+        { class: 'filters', role: 'search', onSubmit: event => event.preventDefault() },
+        h('input', {
+          type: 'search',
+          value: typed,
+          'aria-label': 'Filter',
+          placeholder: 'Filter by name, label or session',
+          onInput: event => {
+            typed = event.target.value;
+            change({ text: typed.trim() });
+          },
+        }),
+        h(
+          'select',
+          { value: filter.kind, 'aria-label': 'Kind', onChange: event => change({ kind: event.target.value }) },
+          [
+            ['', 'All kinds'],
+            ['lock', 'Locks'],
+            ['semaphore', 'Semaphores'],
+            ['election', 'Elections'],
+            ['lease', 'Leases'],
+          ].map(([value, text]) => h('option', { value }, text)),
+        ),
+        h(
+          'label',
+          { class: 'check' },
+          h('input', {
+            type: 'checkbox',
+            checked: filter.waited === 'true',
+            onChange: event => change({ waited: event.target.checked ? 'true' : '' }),
+          }),
+          'Only with waiters',
+        ),
+      ),
+      table(
+        'Held resources',
+        ['Name', 'Held by', '#Held for', '#Token', '#Waiting'],
+        items.map(row),
+        filter.text || filter.kind || filter.waited ? 'No resources match the filter.' : 'No resources are held.',
+      ),
+      more &&
+        showMore(() => {
+          pages++;
+          refresh();
+        }),
+    ],
+  };
+}
+
+function row(resource) {
+  const [first, ...others] = resource.holders;
+  const waiting = resource.waiters?.length ?? 0;
+  return {
+    key: `${resource.kind}:${resource.name}`,
+    class: waiting > 0 ? 'busy' : null,
+    cells: [
+      [resourceLink(resource), ' ', resource.kind !== 'lock' && kindTag(resource.kind)],
+      first
+        ? [holderOf(first), ' ', label(first.label), others.length > 0 && ` and ${others.length} more`]
+        : h(
+            'span',
+            { class: 'quiet' },
+            resource.lockDelaySeconds ? `none (lock delay: ${duration(resource.lockDelaySeconds)} left)` : 'none',
+          ),
+      first && duration(first.heldSeconds),
+      first && index(first.token),
+      waiting > 0 ? h('b', null, number(waiting)) : h('span', { class: 'quiet' }, '0'),
+    ],
+  };
+}

@@ -1,0 +1,244 @@
+// Shows one lock, semaphore, election or lease with its holders, its waiters and the root blocker.
+
+import { collectionOf, find, pathOf, read } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { duration, number, plural } from '../lib/format.js';
+import { button, facts, holderOf, index, joined, label, lacks, note, resourceLink, sessionLink, when } from '../parts/words.js';
+import { may, mayActForOthers } from '../lib/rights.js';
+import { link } from '../lib/router.js';
+import { readStatus } from '../lib/silos.js';
+import { causesOf, graphOf, loadChain, resourceId } from '../lib/waits.js';
+import { pastHoldings } from '../parts/past.js';
+import { heldBack } from '../parts/peers.js';
+import { forceRelease, handOver, requestRelease } from '../parts/holdingActions.js';
+import { table } from '../parts/table.js';
+import { waitGraph } from '../parts/waitGraph.js';
+
+const PAST_SHOWN = 20;
+
+export function holdingView({ parts: [kind, name], refresh }) {
+  const path = pathOf(collectionOf(kind) ?? 'locks', name);
+  return {
+    title: name,
+    isName: true,
+    heading: [name, ' ', h('span', { class: 'tag' }, kind)],
+    watch: kind === 'election' ? { path, query: { observe: true } } : null,
+    async load(signal) {
+      const resource = await find(path, {}, signal);
+      // Older server versions do not have this endpoint.
+      const past = await read('v1/holdings/past', { kind, name, limit: PAST_SHOWN }, signal).then(
+        page => page.holdings.filter(item => item.end !== 'held'),
+        () => [],
+      );
+      if (!resource) return { resource: null, past };
+      const start = { kind, ...resource };
+      // A resource with waiters but no holder may be in the grace period after a restore.
+      if (resource.holders.length === 0) {
+        const { groups } = await readStatus(signal);
+        start.heldBackUntil = groups.map(group => group.grantsHeldBackUntil).find(Boolean);
+      }
+      // A caller without permission to view sessions can still see the holders of this resource.
+      return { resource: start, past, chain: await loadChain([start], signal).catch(() => [start]) };
+    },
+    draw: ({ resource, chain, past }) => [
+      resource
+        ? shown(resource, chain, refresh)
+        : [
+            h('p', { class: 'answer' }, 'This resource has no holders and no waiters.'),
+            h(
+              'p',
+              null,
+              h('a', { href: link('find', name) }, 'Find similar names'),
+              ' · ',
+              h('a', { href: link('log', 'forced') }, 'Forced releases'),
+            ),
+          ],
+      past.length > 0 && h('section', null, h('h2', null, 'Previous holders'), pastHoldings(past, true)),
+    ],
+  };
+}
+
+function shown(resource, chain, refresh) {
+  const waiters = resource.waiters ?? [];
+  return [
+    answer(resource, chain),
+    holders(resource, refresh),
+    waiters.length > 0 &&
+      h(
+        'section',
+        null,
+        h('h2', null, 'Queue'),
+        table(
+          'Waiters in queue order',
+          ['Waiter', 'Request', '#Waiting for', '#Times out in', ...(canHandOver(resource) ? [''] : [])],
+          waiters.map(waiter => ({
+            key: waiter.entryIndex,
+            cells: [
+              [sessionLink(waiter.sessionId, waiter.sessionMetadata), ' ', label(waiter.label)],
+              [wants(resource, waiter), waiter.resources > 1 && `, with ${plural(waiter.resources - 1, 'other resource')}`],
+              duration(waiter.waitedSeconds),
+              duration(waiter.remainingSeconds),
+              ...(canHandOver(resource)
+                ? [
+                    h(
+                      'span',
+                      { class: 'actions' },
+                      button('Make leader…', () => handOver(resource, waiter).then(refresh)),
+                    ),
+                  ]
+                : []),
+            ],
+          })),
+        ),
+      ),
+    waiters.length > 0 && h('section', null, h('h2', null, 'Wait graph'), waitGraph(chain, resourceId(resource))),
+  ];
+}
+
+const canHandOver = resource => resource.kind === 'election' && resource.holders.length > 0 && mayActForOthers();
+
+/** Summarizes who holds the resource and why other sessions are waiting. */
+function answer(resource, chain) {
+  const { holders: held, waiters = [] } = resource;
+  if (held.length === 0) {
+    return h(
+      'p',
+      { class: 'answer' },
+      resource.heldBackUntil
+        ? `${heldBack(resource.heldBackUntil)} Previous holders may still be working.`
+        : resource.lockDelaySeconds
+        ? `This resource is unavailable for another ${duration(resource.lockDelaySeconds)}. ` +
+          'Its last holder either failed and may still be working, or set a minimum hold time.'
+        : 'This resource has no holder and is about to be granted.',
+    );
+  }
+  const [first, ...others] = held;
+  const permits = held.reduce((sum, holder) => sum + (holder.permits ?? 0), 0);
+  const behind = chain.filter(
+    other =>
+      other !== resource &&
+      other.kind !== 'election' &&
+      other.waiters?.some(waiter => held.some(holder => holder.sessionId === waiter.sessionId)),
+  );
+  const causes = causesOf(chain).filter(cause => !held.some(holder => holder.sessionId === cause.holder.sessionId));
+  return h(
+    'div',
+    { class: 'answer' },
+    h(
+      'p',
+      null,
+      holderOf(first),
+      ' ',
+      label(first.label),
+      ' ',
+      resource.kind === 'election' ? 'has been the leader' : 'has held this resource',
+      ` for ${duration(first.heldSeconds)}`,
+      others.length > 0 && `, together with ${plural(others.length, 'other')}`,
+      resource.limit && `: ${number(permits)} of ${plural(resource.limit, 'permit')} are in use`,
+      '.',
+    ),
+    behind.length > 0 &&
+      h(
+        'p',
+        null,
+        others.length > 0 ? 'Some of the holders are waiting for ' : 'The holder is waiting for ',
+        joined(behind.slice(0, 3).map(resourceLink), ' and '),
+        '.',
+      ),
+    behind.length > 0 &&
+      (causes.length > 0
+        ? h(
+            'p',
+            null,
+            others.length > 0 ? 'Their root blocker: ' : 'Root blocker: ',
+            h('b', null, holderOf(causes[0].holder)),
+            ' ',
+            label(causes[0].holder.label),
+            ' has held ',
+            joined(causes[0].resources.slice(0, 3).map(resourceLink), ' and '),
+            ` for ${duration(causes[0].holder.heldSeconds)} and is not waiting for anything.`,
+          )
+        : graphOf(chain).nodes.some(node => node.cycle !== undefined) &&
+          note(
+            'warn',
+            'These sessions wait for each other. This is a deadlock, unless one of them runs concurrent tasks and releases a resource.',
+          )),
+    resource.kind !== 'lease' && waiters.length === 0 && h('p', { class: 'quiet' }, 'There are no waiters.'),
+  );
+}
+
+function wants(resource, waiter) {
+  if (resource.kind === 'semaphore') return plural(waiter.permits, 'permit');
+  if (resource.kind === 'election') return waiter.value ? ['leadership with value ', waiter.value] : 'leadership';
+  return waiter.mode;
+}
+
+function holders(resource, refresh) {
+  const { holders: held, kind } = resource;
+  if (held.length === 0) return null;
+  return h(
+    'section',
+    null,
+    h('h2', null, kind === 'election' ? 'Leader' : held.length > 1 ? 'Holders' : 'Holder'),
+    held.length === 1
+      ? onlyHolder(resource, held[0], refresh)
+      : table(
+          'Holders',
+          ['Holder', kind === 'semaphore' ? '#Permits' : 'Mode', '#Held for', '#Token', ''],
+          held.map(holder => ({
+            key: `${holder.token}:${holder.sessionId}:${holder.permits}`,
+            cells: [
+              [holderOf(holder), ' ', label(holder.label), asked(holder)],
+              kind === 'semaphore' ? number(holder.permits) : holder.mode,
+              duration(holder.heldSeconds),
+              index(holder.token),
+              actions(resource, holder, refresh),
+            ],
+          })),
+        ),
+  );
+}
+
+const onlyHolder = (resource, holder, refresh) =>
+  h(
+    'div',
+    { class: 'card' },
+    h('p', null, holderOf(holder), ' ', label(holder.label)),
+    asked(holder),
+    facts([
+      ['Held for', duration(holder.heldSeconds)],
+      ['Since', when(holder.since)],
+      ['Fencing token', index(holder.token)],
+      ['Session', holder.sessionId && index(holder.sessionId)],
+      ['Mode', holder.mode],
+      ['Permits', holder.permits],
+      ['Value', holder.value],
+      ['Acquired', holder.holds && `${holder.holds} times`],
+      ['Expires in', holder.remainingSeconds !== undefined && duration(holder.remainingSeconds)],
+      ['Token floor', holder.floor && index(holder.floor)],
+      ['Trace ID', holder.traceId],
+    ]),
+    actions(resource, holder, refresh),
+  );
+
+const asked = holder =>
+  holder.releaseRequested !== undefined &&
+  note(
+    'plain',
+    `Release requested ${duration(holder.releaseRequestedSeconds)} ago`,
+    holder.releaseRequested && ': ',
+    holder.releaseRequested,
+  );
+
+const actions = (resource, holder, refresh) =>
+  h(
+    'div',
+    { class: 'actions' },
+    button('Request release…', () => requestRelease(resource, holder).then(refresh), {
+      lacks: lacks(may('hold', resource.kind, resource.name), 'hold'),
+    }),
+    button('Force release…', () => forceRelease(resource, holder).then(refresh), {
+      tone: 'danger',
+      lacks: lacks(may('force', resource.kind, resource.name), 'force'),
+    }),
+  );

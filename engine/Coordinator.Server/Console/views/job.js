@@ -1,0 +1,73 @@
+// Shows one scheduled job with its recent runs, their errors and the instances that can run it.
+
+import { find, pathOf } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { duration, moment } from '../lib/format.js';
+import { link } from '../lib/router.js';
+import { jobActions } from '../parts/jobActions.js';
+import { outcome, runsPicture } from '../parts/runs.js';
+import { table } from '../parts/table.js';
+import { facts, index, label } from '../parts/words.js';
+import { lastRun, nextRun } from './jobs.js';
+
+export const jobView = ({ parts: [name], refresh }) => ({
+  title: name,
+  isName: true,
+  heading: [name, ' ', h('span', { class: 'tag' }, 'job')],
+  load: async signal => ({ job: await find(pathOf('jobs', name), {}, signal) }),
+  draw: ({ job }) =>
+    job
+      ? shown(job, refresh)
+      : [
+          h('p', { class: 'answer' }, 'This job does not exist.'),
+          h('p', null, h('a', { href: link('jobs') }, 'All jobs'), ' · ', h('a', { href: link('find', name) }, 'Find similar names')),
+        ],
+});
+
+const shown = (job, refresh) => [
+  h(
+    'div',
+    { class: 'card' },
+    facts([
+      ['Schedule', h('span', { class: 'name' }, job.schedule)],
+      ['Next run', nextRun(job)],
+      ['Last run', lastRun(job)],
+      ['Last success', job.lastSuccessAgoSeconds === undefined ? 'never' : `${duration(job.lastSuccessAgoSeconds)} ago`],
+      ['Recent runs', runsPicture(job)],
+    ]),
+    jobActions(job, refresh, true),
+  ),
+  h(
+    'section',
+    null,
+    h('h2', null, 'Runs'),
+    table(
+      'Recent runs',
+      ['Due', 'Outcome', '#Duration', 'Instance', '#Token'],
+      job.runs.map(run => ({
+        key: run.token,
+        cells: [
+          [h('time', { datetime: run.dueAt }, moment(run.dueAt)), run.attempt > 1 && ` (attempt ${run.attempt})`, run.askedFor && ' (manual)'],
+          [outcome(run), ' ', label(run.message)],
+          duration(run.tookSeconds),
+          run.instance,
+          index(run.token),
+        ],
+      })),
+      'The job has not run yet.',
+    ),
+  ),
+  h(
+    'section',
+    null,
+    h('h2', null, 'Registered instances'),
+    job.instances.length > 0
+      ? h(
+          'ul',
+          null,
+          job.instances.map((instance, i) => h('li', { key: i }, instance)),
+          job.instanceCount > job.instances.length && h('li', { class: 'quiet' }, `and ${job.instanceCount - job.instances.length} more`),
+        )
+      : h('p', { class: 'quiet' }, job.once ? 'An external command, such as a crontab entry, runs this job.' : 'No instance has this job registered.'),
+  ),
+];

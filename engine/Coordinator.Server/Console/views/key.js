@@ -1,0 +1,152 @@
+// Shows one key with its value, its history and its editor.
+
+import { h } from '../lib/dom.js';
+import { draftOf } from '../lib/drafts.js';
+import { sizeOf } from '../lib/format.js';
+import { deleteKey, loadHistory, loadKey } from '../lib/keys.js';
+import { may } from '../lib/rights.js';
+import { link, replace } from '../lib/router.js';
+import { diff } from '../parts/diff.js';
+import { ask } from '../parts/dialog.js';
+import { createEditor } from '../parts/keyEditor.js';
+import { button, facts, index, lacks, note, sessionLink, when } from '../parts/words.js';
+import { path } from './config.js';
+
+const HISTORY_PAGE = 10;
+
+export function keyView({ parts: [key], query, redraw, refresh }) {
+  let editor = null,
+    history = null,
+    earlierShown = 0,
+    isShown = false,
+    wantsEditor = query.edit === 'true',
+    draft = draftOf(key);
+  const edit = (entry, text, draft) => {
+    editor = createEditor({
+      key,
+      entry,
+      text,
+      draft,
+      onChange: redraw,
+      onEnd: () => {
+        editor = null;
+        replace(link('key', key));
+        refresh();
+        redraw();
+      },
+    });
+    redraw();
+  };
+  const showEarlier = () => {
+    earlierShown += HISTORY_PAGE;
+    refresh();
+  };
+  /** Reloads the history only if the key has changed or the user requests more versions. */
+  const loadEarlier = async (entry, signal) => {
+    if (history?.of.modifyRevision === entry.modifyRevision && history.count === earlierShown && !history.error) return;
+    const known = history ? [history.of, ...history.states] : [];
+    const found = await loadHistory(entry, earlierShown, known, signal).catch(error => ({ states: [], error }));
+    history = { ...found, of: entry, count: earlierShown };
+  };
+  return {
+    title: key,
+    isName: true,
+    heading: path(key),
+    everyMs: 10000,
+    watch: { path: 'v1/config', query: { watch: true, key } },
+    async load(signal) {
+      const entry = await loadKey(key, { signal });
+      if ((wantsEditor || draft) && !editor && entry?.text !== null) edit(entry, undefined, draft);
+      wantsEditor = false;
+      draft = null;
+      if (entry && earlierShown > 0) await loadEarlier(entry, signal);
+      return { entry };
+    },
+    draw: ({ entry }) => {
+      const denied = lacks(may('write', 'config', key), 'write');
+      if (editor) {
+        return [
+          entry?.modifyRevision !== editor.over?.modifyRevision &&
+            note('warn', entry ? `Version ${entry.version} was saved while you were editing.` : 'The key was deleted while you were editing.'),
+          editor.draw(),
+        ];
+      }
+      if (!entry) return [h('p', { class: 'answer' }, 'This key does not exist.'), button('Create key', () => edit(null), { lacks: denied })];
+      return [
+        facts([
+          ['Type', entry.contentType],
+          ['Size', sizeOf(entry.bytes.length)],
+          ['Version', entry.version],
+          ['Modified', when(entry.modifiedAt)],
+          ['Revision', index(entry.modifyRevision)],
+          ['Bound to', entry.session && sessionLink(entry.session)],
+        ]),
+        value(entry, isShown, () => {
+          isShown = true;
+          redraw();
+        }),
+        h(
+          'div',
+          { class: 'actions' },
+          button('Edit', () => edit(entry), {
+            tone: 'main',
+            lacks: denied ?? (entry.text === null ? 'Use curl or coordctl to change a binary value.' : null),
+          }),
+          button('Delete…', () => remove(entry).then(refresh), { tone: 'danger', lacks: denied }),
+        ),
+        entry.version > 1 && earlier(entry, history ?? { states: [] }, { isShown, denied, edit, more: showEarlier }),
+      ];
+    },
+  };
+}
+
+function value(entry, isShown, show) {
+  if (entry.isSecret && !isShown) return h('p', { class: 'value' }, 'Secret value. ', button('Reveal', show));
+  if (entry.text === null) return h('p', { class: 'value quiet' }, 'The value is binary and cannot be displayed.');
+  if (entry.text === '') return h('p', { class: 'value quiet' }, 'The value is empty.');
+  return h('pre', { class: 'value', tabindex: 0, 'aria-label': 'Value' }, entry.text);
+}
+
+function earlier(entry, history, { isShown, denied, edit, more }) {
+  const all = [entry, ...history.states];
+  return h(
+    'section',
+    null,
+    h('h2', null, 'History'),
+    history.error && note('warn', history.error.message),
+    all
+      .slice(0, history.isWhole ? all.length : -1)
+      .map((state, i) =>
+        h(
+          'details',
+          { key: state.modifyRevision, class: 'version', open: i === 0 && all.length > 1 },
+          h('summary', null, `Version ${state.version}`, h('span', { class: 'quiet' }, ' ', when(state.modifiedAt), ' revision ', index(state.modifyRevision))),
+          entry.isSecret && !isShown
+            ? h('p', { class: 'quiet' }, 'Secret value.')
+            : all[i + 1]
+              ? diff(all[i + 1].text, state.text)
+              : h('pre', { class: 'diff' }, h('span', { class: 'added' }, state.text ?? 'Binary value.')),
+          i > 0 && state.text !== null && button('Edit from this version', () => edit(entry, state.text), { lacks: denied }),
+        ),
+      ),
+    history.isCompacted && h('p', { class: 'quiet' }, 'Older versions have been compacted.'),
+    !history.isWhole && !history.isCompacted && !history.error && button('Earlier versions', more),
+  );
+}
+
+const remove = entry =>
+  ask({
+    title: 'Delete this key?',
+    body: h(
+      'p',
+      null,
+      h('b', { class: 'name' }, entry.key),
+      ` is deleted for all clients, unless it has changed since this page read it. `,
+      entry.session
+        ? 'The key is bound to a session, so a rollback cannot restore it.'
+        : 'A rollback can restore the key until its history is compacted.',
+    ),
+    confirm: 'Delete key',
+    tone: 'danger',
+    run: () => deleteKey(entry.key, entry.modifyRevision),
+  });

@@ -1,0 +1,239 @@
+// Shows the cluster's health: fault tolerance, leaders, lagging peers, servers and waiters.
+
+import { h } from '../lib/dom.js';
+import { duration, number, plural } from '../lib/format.js';
+import { go, link } from '../lib/router.js';
+import { otherSilos, programOf, readStatus, warningsOf } from '../lib/silos.js';
+import { causesOf, loadWaits, troublesOf } from '../lib/waits.js';
+import { groupPicker, groupsInUse, sessionsOf } from '../parts/groups.js';
+import { peersTable, spareOf, toneOf, verdictOf } from '../parts/peers.js';
+import { table } from '../parts/table.js';
+import { upgradeOffer } from '../parts/upgrade.js';
+import { facts, holderOf, joined, note, resourceLink, sessionLink } from '../parts/words.js';
+
+const CAUSES_SHOWN = 6,
+  GROUPS_LISTED = 50;
+
+export const overviewView = () => ({
+  title: 'Overview',
+  everyMs: 2500,
+  async load(signal) {
+    const status = await readStatus(signal);
+    const inUse = groupsInUse(status.groups);
+    // A caller without permission to view waits can still see the cluster's health.
+    return { status, isLarge: !inUse, waits: inUse && (await loadWaits(signal, inUse).catch(() => null)) };
+  },
+  draw({ status, isLarge, waits }, { isPast }) {
+    const { groups } = status;
+    const troubles = waits ? troublesOf(waits.resources) : { circle: [], long: [] };
+    // Omit server warnings that this page already derives from the waits.
+    const warnings = warningsOf(status).filter(({ code }) => !waits || !['Deadlock', 'LongWait'].includes(code));
+    const needsLook = warnings.length + troubles.circle.length + troubles.long.length > 0 || areProgramsMixed(status);
+    return [
+      isPast ? unknownNow() : verdict(status, needsLook),
+      troubles.circle.length > 0 &&
+        note(
+          'warn',
+          h('b', null, 'Circular wait: '),
+          joined(troubles.circle.map(resourceLink)),
+          '. This is a deadlock, unless one of the clients runs concurrent tasks and releases a resource. ',
+          h('a', { href: link('waits') }, 'View the wait graph'),
+        ),
+      troubles.long.length > 0 && longWait(troubles.long),
+      warnings.map(({ silo, code, detail }) => note('warn', h('b', null, silo ? `${silo}: ${code}` : code), ' ', detail)),
+      areProgramsMixed(status) && note('plain', 'The servers run different versions, which is expected during an upgrade. See the table below.'),
+      groups
+        .filter(group => group.notice)
+        .slice(0, 5)
+        .map(group => note('plain', group.notice)),
+      waits && waiting(waits),
+      isLarge && waitingSomewhere(),
+      groups.length === 1 ? onlyGroup(groups[0]) : manyGroups(groups),
+      status.silos && silos(status),
+    ];
+  },
+});
+
+/** Unreachable servers report no version and are ignored. */
+const areProgramsMixed = ({ silos }) => new Set((silos ?? []).filter(silo => silo.link !== 'down').map(programOf)).size > 1;
+
+const unknownNow = () =>
+  h(
+    'section',
+    { class: 'verdict unknown', 'aria-label': 'Cluster health' },
+    h('p', { class: 'headline' }, 'The current state of the cluster is unknown.'),
+    otherSilos().length > 0 && h('p', null, 'The other servers may still be available.'),
+  );
+
+const longWait = ([{ resource, waiter }, ...others]) =>
+  note(
+    'warn',
+    h('b', null, `Waiting for ${duration(waiter.waitedSeconds)}: `),
+    sessionLink(waiter.sessionId, waiter.sessionMetadata),
+    ', for ',
+    resourceLink(resource),
+    others.length > 0 && `, and ${plural(others.length, 'other long wait')}`,
+    '. The holder may be hung.',
+  );
+
+/** @param needsLook whether something other than the health of the groups needs attention */
+function verdict({ groups, durability, upgrade }, needsLook) {
+  const tones = groups.map(toneOf);
+  const tone = tones.includes('bad') ? 'bad' : tones.includes('warn') ? 'warn' : 'good';
+  const count = wanted => tones.filter(one => one === wanted).length;
+  const text =
+    groups.length === 1
+      ? verdictOf(groups[0])
+      : tone === 'good'
+        ? groups.some(group => group.voters === 1)
+          ? `All ${number(groups.length)} groups are healthy. A group with a single peer is unavailable while that peer is down.`
+          : `All ${number(groups.length)} groups are healthy. Each group tolerates a peer failure.`
+        : [
+            count('bad') && `${plural(count('bad'), 'group')} without a quorum.`,
+            count('warn') && `${plural(count('warn'), 'group')} with a lagging or missing peer, or in a grace period.`,
+          ]
+            .filter(Boolean)
+            .join(' ');
+  return h(
+    'section',
+    { class: `verdict ${tone === 'good' && needsLook ? 'warn' : tone}`, 'aria-label': 'Cluster health' },
+    h('p', { class: 'headline' }, tone === 'good' && needsLook ? 'The cluster is available but needs attention.' : text),
+    tone === 'good' && needsLook && h('p', null, groups.length === 1 && groups[0].voters > 1 ? spareOf(groups[0]) : text),
+    durability &&
+      h(
+        'p',
+        null,
+        durability.faultsTolerated === 0
+          ? 'The loss of a PostgreSQL server is not tolerated'
+          : `${plural(durability.faultsTolerated, 'PostgreSQL server')} can be lost without data loss`,
+        durability.because ? `: ${durability.because}.` : '.',
+      ),
+    upgrade?.possible > upgrade?.level && upgradeOffer(upgrade),
+  );
+}
+
+function waiting({ resources, isPart }) {
+  const requests = resources.reduce((sum, resource) => sum + resource.waiters.length, 0);
+  const causes = causesOf(resources);
+  return h(
+    'section',
+    null,
+    h('h2', null, 'Current waits'),
+    requests === 0
+      ? h('p', { class: 'empty' }, 'No requests are waiting.')
+      : [
+          h(
+            'p',
+            null,
+            `${isPart ? 'More than ' : ''}${plural(requests, 'request is waiting', 'requests are waiting')} for ${plural(resources.length, 'resource')}. `,
+            h('a', { href: link('waits') }, 'View the wait graph'),
+          ),
+          causes.length > 0 &&
+            table(
+              'Root blockers',
+              ['Root blocker', 'Resources', '#Held for', '#Waiting'],
+              causes.slice(0, CAUSES_SHOWN).map(cause => ({
+                key: cause.holder.sessionId ?? cause.holder.leaseId,
+                cells: [
+                  holderOf(cause.holder),
+                  joined(cause.resources.slice(0, 3).map(resourceLink)),
+                  duration(cause.holder.heldSeconds),
+                  number(cause.waiting),
+                ],
+              })),
+            ),
+        ],
+  );
+}
+
+const waitingSomewhere = () =>
+  h(
+    'section',
+    null,
+    h('h2', null, 'Current waits'),
+    h(
+      'p',
+      null,
+      'Many groups are in use, so waits are loaded only on request. ',
+      h('a', { href: link('waits') }, 'View the wait graph'),
+      '.',
+    ),
+  );
+
+const onlyGroup = group =>
+  h(
+    'section',
+    null,
+    h('h2', null, 'Peers'),
+    peersTable(group),
+    h(
+      'p',
+      null,
+      `Term ${number(group.term)}${sessionsOf(group) === null ? '' : `, ${plural(group.sessions, 'session')}`}. `,
+      h('a', { href: link('group', group.group) }, 'Manage the leader and peers'),
+    ),
+  );
+
+function manyGroups(groups) {
+  const troubled = groups.filter(group => toneOf(group) !== 'good');
+  return h(
+    'section',
+    null,
+    h('h2', null, `${number(groups.length)} groups`),
+    groupPicker(groups.length, '', chosen => go(link('group', chosen)), 'open'),
+    // The cells are not tab stops, because there can be a thousand. Keyboard users open a group with the field above.
+    h(
+      'div',
+      { class: 'cells' },
+      groups.map(group =>
+        h('a', {
+          key: group.group,
+          class: toneOf(group),
+          tabindex: -1,
+          href: link('group', group.group),
+          title: `Group ${group.group}: ${verdictOf(group)}`,
+          'aria-label': `Group ${group.group}: ${toneOf(group)}`,
+        }),
+      ),
+    ),
+    troubled.length > 0 &&
+      table(
+        'Groups that need attention',
+        ['Group', 'Problem', '#Leader'],
+        troubled.slice(0, GROUPS_LISTED).map(group => ({
+          key: group.group,
+          cells: [
+            h('a', { href: link('group', group.group) }, `Group ${group.group}`),
+            verdictOf(group),
+            group.leader === null ? 'none' : `peer ${group.leader}`,
+          ],
+        })),
+      ),
+  );
+}
+
+const silos = status =>
+  h(
+    'section',
+    null,
+    h('h2', null, 'Servers'),
+    table(
+      'Servers',
+      ['Server', 'Address', 'Link', 'Version', ...(status.groups.length > 1 ? ['#Groups led'] : [])],
+      status.silos.map(silo => ({
+        key: silo.silo,
+        cells: [
+          h('span', { class: 'who' }, silo.silo),
+          silo.url && h(silo.link === 'self' ? 'span' : 'a', { class: 'who', href: silo.link === 'self' ? null : silo.url }, silo.url),
+          h('span', { class: `state ${silo.link === 'down' ? 'bad' : 'good'}` }, silo.link === 'self' ? 'this server' : silo.link),
+          programOf(silo),
+          ...(status.groups.length > 1 ? [number(silo.leads ?? 0)] : []),
+        ],
+      })),
+    ),
+    status.database &&
+      facts([
+        ['Database of this server', status.database.available ? 'available' : 'unavailable'],
+        ['Rejected settings', status.database.refusals?.join('; ')],
+      ]),
+  );

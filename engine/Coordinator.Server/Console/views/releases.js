@@ -1,0 +1,134 @@
+// Shows settings rollouts with their targets and progress, and the settings revision that each instance uses.
+
+import { call, send } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { moment, number, plural, shorten } from '../lib/format.js';
+import { may, placesFor } from '../lib/rights.js';
+import { link } from '../lib/router.js';
+import { ask } from '../parts/dialog.js';
+import { everyMsOf, loadGroups } from '../parts/groups.js';
+import { table } from '../parts/table.js';
+import { button, index, lacks } from '../parts/words.js';
+
+const KEYS_SHOWN = 3;
+
+export function releasesView({ refresh }) {
+  let groups = 1;
+  return {
+    title: 'Rollouts',
+    get everyMs() {
+      return everyMsOf(groups, 2000);
+    },
+    async load(signal) {
+      groups = await loadGroups(signal);
+      const places = await placesFor(['read'], 'config', '');
+      const all = async (path, name) => {
+        const pages = await Promise.all(
+          places.map(async ({ prefix }) => (await call('GET', path, { query: { prefix }, signal })).json()),
+        );
+        return pages.flatMap(page => page[name]);
+      };
+      const [releases, instances] = await Promise.all([all('v1/releases', 'releases'), all('v1/instances', 'instances')]);
+      return { releases: releases.sort(byState), instances };
+    },
+    draw: ({ releases, instances }) => [
+      table(
+        'Rollouts',
+        ['Settings', 'Applies to', 'Progress', 'Started', ''],
+        releases.map(release => ({
+          key: release.prefix,
+          cells: [
+            settingsOf(release),
+            liveFor(release),
+            progress(release, instances),
+            [h('time', { datetime: release.at }, moment(release.at)), below(release.by)],
+            release.state !== 'dropped' &&
+              button('Drop…', () => drop(release).then(refresh), {
+                tone: release.state === 'out' ? 'danger' : '',
+                lacks: lacks(may('write', 'config', release.prefix), 'write'),
+              }),
+          ],
+        })),
+        'There are no rollouts.',
+      ),
+      h('h2', null, 'Settings in use'),
+      table(
+        'Instances',
+        ['Prefix', '#Instances', 'Labels', '#Revision', 'Example instances'],
+        instances.map((same, i) => ({
+          key: `${same.prefix} ${same.revision} ${i}`,
+          cells: [
+            h('a', { class: 'name', href: link('config', same.prefix) }, same.prefix || 'all settings'),
+            number(same.count),
+            same.labels.join(', '),
+            index(same.revision),
+            same.names
+              .slice(0, KEYS_SHOWN)
+              .map(name => shorten(name, 30))
+              .join(', '),
+          ],
+        })),
+        'No running instance is watching settings.',
+      ),
+    ],
+  };
+}
+
+const below = (...text) => h('small', { class: 'below' }, text);
+
+/** Sorts partial rollouts first, because they need a decision. */
+const byState = (a, b) => (b.state === 'out') - (a.state === 'out') || b.at.localeCompare(a.at);
+
+const settingsOf = ({ prefix, keys }) => [
+  h('a', { class: 'name', href: link('config', prefix) }, prefix || 'all settings'),
+  below(
+    keys
+      .slice(0, KEYS_SHOWN)
+      .map(key => shorten(key.slice(prefix.length), 40))
+      .join(', '),
+    keys.length > KEYS_SHOWN && ` and ${plural(keys.length - KEYS_SHOWN, 'other')}`,
+  ),
+];
+
+const liveFor = ({ state, first }) =>
+  state === 'out'
+    ? [h('span', { class: 'state lead' }, first), below('first stage')]
+    : h('span', { class: 'state' }, state === 'published' ? 'all instances' : 'no instances');
+
+function progress({ id, state, first, reason }, instances) {
+  if (state === 'dropped') return [h('span', { class: 'state warn' }, 'dropped'), below(reason)];
+  if (state === 'published') return null;
+  const labelled = instances.filter(same => same.labels.includes(first));
+  const count = test =>
+    labelled.filter(same => same.releases.some(release => release.id === id && test(release))).reduce((sum, same) => sum + same.count, 0);
+  const all = labelled.reduce((sum, same) => sum + same.count, 0);
+  if (all === 0) return h('span', { class: 'state warn' }, 'no instance has this label');
+  const well = count(release => !release.onTrial && !release.problem);
+  const trying = count(release => release.onTrial);
+  return [
+    h('span', { class: `state ${well === all ? 'good' : ''}` }, `${number(well)} of ${number(all)} healthy`),
+    trying > 0 && below(`${number(trying)} in the trial period`),
+  ];
+}
+
+const drop = release =>
+  ask({
+    title: 'Drop this rollout?',
+    body: [
+      h(
+        'p',
+        null,
+        release.state === 'out'
+          ? ['Instances with the label ', h('b', null, release.first), ' return to the settings that the other instances use.']
+          : 'These settings return to their previous values on all instances, except for settings that have changed since the rollout.',
+      ),
+      h(
+        'ul',
+        null,
+        release.keys.map(key => h('li', { key }, h('span', { class: 'name' }, key))),
+      ),
+    ],
+    confirm: 'Drop rollout',
+    tone: 'danger',
+    run: () => send('POST', 'v1/releases/drop', { prefix: release.prefix, id: release.id }),
+  });

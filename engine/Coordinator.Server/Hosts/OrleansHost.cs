@@ -1,0 +1,287 @@
+using System.Net;
+using System.Net.Sockets;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Backup;
+using Coordinator.Grains.Orleans;
+using Coordinator.Installation;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Orleans;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Npgsql;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Runtime.MembershipService.SiloMetadata;
+
+namespace Coordinator.Silo.Hosts;
+
+/// <summary>
+/// Hosts peers in a silo of a dedicated Orleans cluster. HTTP is served from the start, and native clients are served
+/// once the cluster is bootstrapped.
+/// </summary>
+internal sealed class OrleansHost : SiloHost
+{
+    private readonly IHost _host;
+    private readonly OrleansHostOptions _options;
+    private readonly OrleansGroups _groups;
+    private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private Task _following = Task.CompletedTask;
+    private volatile bool _hasStarted;
+    private volatile bool _isStopping;
+
+    private OrleansHost(IHost host, OrleansHostOptions options)
+    {
+        _host = host;
+        _options = options;
+        _groups = host.Services.GetRequiredService<OrleansGroups>();
+        Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
+        host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(SiloStopped);
+    }
+
+    protected override IReadOnlyList<GroupGateway> Gateways => _groups.Gateways;
+
+    protected override Welcome? Welcome => _groups.Founded.IsCompletedSuccessfully
+        ? new Welcome { ClusterId = _groups.Founded.Result.ToString(), SiloId = _options.SiloName }
+        : null;
+
+    public IServiceProvider Services => _host.Services;
+
+    /// <summary>Completes with the cluster id when it is known.</summary>
+    public Task<Guid> Founded => _groups.Founded;
+
+    public override bool IsReady => _groups.IsReady;
+
+    public override Task Failed { get; }
+
+    /// <summary>The automatic keys that this host disposes after its silo has stopped, or null if it owns none.</summary>
+    public InstanceKeys? Keys { get; set; }
+
+    public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
+    {
+        _groups.SecretKey = SecretKey.IdOfFirst(keys);
+        _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
+    }
+
+    /// <summary>Creates Orleans' tables if they are missing. The caller disposes the data source.</summary>
+    public static async Task<NpgsqlDataSource> OpenTablesAsync(string connectionString, ILogger log, CancellationToken cancellationToken)
+    {
+        NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        try
+        {
+            await OrleansTables.InstallAsync(tables, cancellationToken, log);
+            return tables;
+        }
+        catch
+        {
+            await tables.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <param name="orleans">Must have an <see cref="OrleansHostOptions.Address"/>.</param>
+    /// <param name="url">Where clients reach this silo; null: that is not told.</param>
+    /// <param name="restore">What a new cluster is made of; null: of nothing.</param>
+    /// <param name="serve">Called now, and again when there is more for <see cref="SiloHost.Configure"/> to put in.</param>
+    /// <exception cref="StartupException">The database or the silo's address cannot be used.</exception>
+    public static async Task<OrleansHost> StartAsync(
+        string connectionString, ServerOptions options, OrleansHostOptions orleans, Uri? url, ClusterRestore? restore,
+        Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
+    {
+        IPAddress address = orleans.Address!;
+        SiloPorts ports = await SiloPorts.ChooseAsync(
+            options.DataFolder, orleans.ListensEverywhere ? ListenAddress.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort, cancellationToken,
+            orleans.FirstPort);
+        while (true)
+        {
+            OrleansHost host = new(Build(connectionString, options, orleans, address, ports, url, restore, loggers), orleans);
+            try
+            {
+                await host.JoinAsync(cancellationToken);
+            }
+            catch (Exception e)
+            {
+                await host.DisposeAsync();
+                if (Faults(e).Any(fault => fault is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse })
+                    && ports.TryOthers())
+                {
+                    continue;
+                }
+
+                ports.EndTurn();
+                throw NotStarted(e, connectionString, $"{address}:{ports.Silo}, gateway port {ports.Gateway}");
+            }
+            serve(host);
+            host._following = host.FollowFoundingAsync(serve, connectionString);
+            return host;
+        }
+    }
+
+    /// <summary>
+    /// Builds a host that is never started while the process waits for PostgreSQL, so that the code is already
+    /// JIT-compiled for the real host.
+    /// </summary>
+    public static async Task WarmUpAsync(ServerOptions options, OrleansHostOptions orleans)
+    {
+        SiloPorts none = SiloPorts.None(options.DataFolder);
+        IHost host = Build(
+            "Host=never-connected", options, orleans, IPAddress.Loopback, none, new Uri("http://localhost"), null, NullLoggerFactory.Instance);
+        await using var disposed = (IAsyncDisposable)host;
+        host.Services.GetRequiredService<global::Orleans.Runtime.Silo>();
+    }
+
+    public override void Tell(SiloReport report) => _groups.Names.Report = report;
+
+    public override async ValueTask DisposeAsync()
+    {
+        _isStopping = true;
+        try
+        {
+            await (_hasStarted ? _host.StopAsync() : FailedSiloStart.StopAsync(_host.Services.GetRequiredService<global::Orleans.Runtime.Silo>()));
+        }
+        finally
+        {
+            // Dispose of the groups even if the silo never started.
+            await _groups.DisposeAsync();
+            await _following;
+            if (_host is IAsyncDisposable host)
+                await host.DisposeAsync();
+            else
+                _host.Dispose();
+            if (Keys is not null)
+                await Keys.DisposeAsync();
+        }
+    }
+
+    /// <summary>Always waits for the start to end, so that no stage runs after the host was stopped.</summary>
+    private async Task JoinAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task starting = _host.StartAsync(abandoned.Token);
+        Task first = await Task.WhenAny(starting, Failed);
+        if (first != starting)
+        {
+            await abandoned.CancelAsync();
+            // The fatal error is the cause, and it is thrown below.
+            await starting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        _hasStarted = starting.IsCompletedSuccessfully;
+        await first;
+    }
+
+    private static StartupException NotStarted(Exception e, string connectionString, string place) =>
+        Faults(e)
+            // A port that cannot be opened is not a database failure.
+            .Where(fault => fault is not SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse or SocketError.AddressNotAvailable })
+            .Select(fault => ToStartupException(fault, connectionString)).FirstOrDefault(explained => explained is not null)
+        ?? new StartupException(
+            ExitCode.AddressUnavailable,
+            $"Cannot start the Orleans silo at {place}: {e.Message} (options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
+
+    /// <summary>Returns the exception and all of its inner exceptions.</summary>
+    private static IEnumerable<Exception> Faults(Exception e) => e switch
+    {
+        AggregateException many => many.InnerExceptions.SelectMany(Faults),
+        { InnerException: { } inner } => Faults(inner).Prepend(e),
+        _ => [e],
+    };
+
+    private static IHost Build(
+        string connectionString, ServerOptions options, OrleansHostOptions orleans, IPAddress address, SiloPorts ports, Uri? url,
+        ClusterRestore? restore, ILoggerFactory loggers)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Services.AddSingleton(loggers);
+        // StopSignals handles the process's signals instead of the host lifetime.
+        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
+        // These options apply to clients that connect through the Orleans cluster.
+        builder.Services.Configure<HttpInterfaceOptions>(clients =>
+        {
+            clients.SecretKeys = options.Interfaces.SecretKeys;
+            clients.SecretPrefixes = options.Interfaces.SecretPrefixes;
+            clients.CheckedPrefixes = options.Interfaces.CheckedPrefixes;
+        });
+        builder.Services.AddSingleton<OrleansFatalErrorHandler>();
+        builder.Services.AddSingleton<IFatalErrorHandler>(services => services.GetRequiredService<OrleansFatalErrorHandler>());
+        builder.UseOrleans(silo =>
+        {
+            silo.Configure<global::Orleans.Configuration.ClusterOptions>(cluster =>
+            {
+                cluster.ClusterId = orleans.ClusterId;
+                cluster.ServiceId = orleans.ServiceId;
+            });
+            silo.Configure<SiloOptions>(named => named.SiloName = orleans.SiloName);
+            silo.ConfigureEndpoints(address, ports.Silo, orleans.HasGateway ? ports.Gateway : 0, orleans.ListensEverywhere);
+            // Orleans' option to listen on any address covers only IPv4.
+            if (orleans.ListensEverywhere && address.AddressFamily == AddressFamily.InterNetworkV6)
+            {
+                silo.Configure<EndpointOptions>(endpoints =>
+                {
+                    endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.IPv6Any, ports.Silo);
+                    endpoints.GatewayListeningEndpoint = orleans.HasGateway ? new IPEndPoint(IPAddress.IPv6Any, ports.Gateway) : null;
+                });
+            }
+            silo.UseAdoNetClustering(configure => configure.Configure<IServiceProvider>((clustering, services) =>
+            {
+                clustering.Invariant = OrleansTables.Invariant;
+                clustering.DataSource = OrleansTables.SourceOf(services);
+            }));
+            silo.UseAdoNetReminderService(configure => configure.Configure<IServiceProvider>((reminders, services) =>
+            {
+                reminders.Invariant = OrleansTables.Invariant;
+                reminders.DataSource = OrleansTables.SourceOf(services);
+            }));
+            if (orleans.Zone is { } zone)
+                silo.UseSiloMetadata(new Dictionary<string, string> { [PeerDirectory.ZoneKey] = zone });
+            if (orleans.Secure is { } secure)
+                silo.Configure(secure);
+            silo.Services.PostConfigure<GrainTypeOptions>(GrainTypes.RemoveForeign);
+            silo.UseCoordinatorMembership();
+            silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
+            silo.Services.AddSingleton(new PreviousSilo(options.DataFolder));
+            silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, DeadSiloCleanup>();
+            silo.UseCoordinator(new OrleansGroupOptions
+            {
+                ConnectionString = connectionString,
+                DataSource = orleans.DataSource,
+                RenewsStorage = orleans.RenewsStorage,
+                Url = url?.GetLeftPart(UriPartial.Authority),
+                Databases = orleans.Databases,
+                ReplaceLostPeersAfter = orleans.ReplaceLostPeersAfter,
+                Groups = options.Groups,
+                Peers = options.Peers,
+                Replica = options.Replica,
+                TrustStorage = options.Witness.TrustStorage,
+                WitnessFolder = options.Witness.Folder,
+                Restore = restore,
+            });
+        });
+        return builder.Build();
+    }
+
+    private async Task FollowFoundingAsync(Action<SiloHost> serve, string connectionString)
+    {
+        try
+        {
+            await _groups.Founded;
+            serve(this);
+        }
+        catch (OperationCanceledException)
+        {
+            // The silo is stopping.
+        }
+        catch (Exception e)
+        {
+            _failed.TrySetException(ToStartupException(e, connectionString) ?? e);
+        }
+    }
+
+    private void SiloStopped()
+    {
+        if (!_isStopping)
+            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "The Orleans silo stopped unexpectedly. See the log for the cause."));
+    }
+}

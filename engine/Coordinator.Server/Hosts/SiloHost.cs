@@ -1,0 +1,166 @@
+using System.Net.Sockets;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Coordinator.Installation;
+using Coordinator.Replica.State;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Wire;
+using Npgsql;
+
+namespace Coordinator.Silo.Hosts;
+
+/// <summary>
+/// The base class of hosts, which run this process's peers and serve its clients. No peer writes after disposal.
+/// </summary>
+internal abstract class SiloHost : IAsyncDisposable
+{
+    private static readonly TimeSpan QueryPatience = TimeSpan.FromSeconds(5);
+
+    /// <summary>Whether the silo can currently serve a linearizable request.</summary>
+    public abstract bool IsReady { get; }
+
+    /// <summary>One gateway per group, ordered by group number.</summary>
+    protected abstract IReadOnlyList<GroupGateway> Gateways { get; }
+
+    /// <summary>
+    /// The first message for native clients, or null until the cluster id is known. Native clients are not served
+    /// before then.
+    /// </summary>
+    protected abstract Welcome? Welcome { get; }
+
+    /// <summary>Whether the cluster id is known, so that native clients are served.</summary>
+    internal bool IsFounded => Welcome is not null;
+
+    /// <summary>The cluster id, which is available once the silo is ready.</summary>
+    internal Guid ClusterId => Guid.Parse(Welcome!.ClusterId);
+
+    /// <summary>The gateways, ordered by group number.</summary>
+    internal IReadOnlyList<GroupGateway> Groups => Gateways;
+
+    /// <summary>The result of the last health check of this silo's databases, or null if none has run.</summary>
+    public DatabaseHealth? DatabaseHealth => Gateways.Count == 0 ? null : Gateways[0].Database?.Invoke();
+
+    /// <summary>Returns the configuration size of each group that this silo leads.</summary>
+    public IEnumerable<(int Group, long Bytes)> ConfigurationSizes() =>
+        Gateways.Select(group => (group.Group, Leader: group.Leader())).Where(one => one.Leader is not null)
+            .Select(one => (one.Group, one.Leader!.Status.ConfigurationBytes));
+
+    /// <summary>Returns the long waits of each group that this silo leads and has inspected.</summary>
+    public IEnumerable<(int Group, LongWaits Waits)> FindLongWaits() =>
+        Gateways.Select(group => (group.Group, Waits: group.LongWaits())).Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
+
+    /// <summary>Publishes this silo's status report to the other silos, if there are any.</summary>
+    /// <param name="report">The report, which must not be modified afterward.</param>
+    public virtual void Tell(SiloReport report)
+    {
+    }
+
+    /// <summary>The end of the grace period after a restore, or null if no group is known to be in one.</summary>
+    public DateTimeOffset? HeldBackUntil => Gateways.Max(group => group.GetStatus().HeldBackUntil);
+
+    /// <summary>
+    /// Returns a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null if there
+    /// is none.
+    /// </summary>
+    public string? FindOtherSecretKey(IReadOnlyList<uint> known) => Gateways.Count == 0 ? null
+        : Gateways[0].SecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
+
+    /// <summary>
+    /// Returns whether every admitted caller is allowed to administer the cluster, or null if that cannot be determined
+    /// now.
+    /// </summary>
+    public async Task<bool?> MayAllAdministerAsync(CancellationToken stopping)
+    {
+        using var patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        patience.CancelAfter(QueryPatience);
+        Query query = new()
+        {
+            Serializable = true,
+            CheckAccess = new CheckAccess { Permission = Permission.Administer },
+            Identity = new Identity { Admitted = true },
+        };
+        try
+        {
+            return (await Gateways[0].QueryAsync(query, patience.Token)).Error switch
+            {
+                ErrorCode.Ok => true,
+                ErrorCode.Unauthenticated or ErrorCode.PermissionDenied => false,
+                _ => null,
+            };
+        }
+        catch (OperationCanceledException) when (!stopping.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// The largest wall clock offset of another silo, positive if that silo is ahead. Null if no other silo is
+    /// connected.
+    /// </summary>
+    public virtual TimeSpan? ClockOffset => null;
+
+    /// <summary>
+    /// A task that faults with a <see cref="StartupException"/> when the silo cannot continue. It never completes
+    /// otherwise.
+    /// </summary>
+    public virtual Task Failed { get; } = new TaskCompletionSource().Task;
+
+    /// <summary>Replaces the keys that encrypt secret values.</summary>
+    public virtual void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
+    {
+    }
+
+    /// <summary>
+    /// Adds the guards, authentication and all currently available client interfaces to the pipeline.
+    /// </summary>
+    public void Configure(IApplicationBuilder pipeline)
+    {
+        pipeline.UseCoordinatorGuards();
+        pipeline.UseCoordinatorAuthentication(Gateways);
+        MapInterfaces(pipeline);
+    }
+
+    /// <summary>
+    /// Like <see cref="Configure"/>, but for callers that the hosting application has already authenticated.
+    /// </summary>
+    public void ConfigureBehindApplication(IApplicationBuilder pipeline)
+    {
+        pipeline.UseCoordinatorGuards();
+        MapInterfaces(pipeline);
+    }
+
+    public abstract ValueTask DisposeAsync();
+
+    private void MapInterfaces(IApplicationBuilder pipeline)
+    {
+        if (Welcome is { } welcome)
+            pipeline.MapCoordinatorWire(Gateways, welcome);
+        pipeline.MapCoordinatorHttp(Gateways);
+    }
+
+    /// <summary>
+    /// Converts an exception to a startup error for the operator. Returns null if the exception indicates a bug.
+    /// </summary>
+    internal static StartupException? ToStartupException(Exception e, string connectionString)
+    {
+        switch (e)
+        {
+            case StartupException known:
+                return known;
+            case GroupStartException or CorruptRowException:
+                return new StartupException(ExitCode.GroupNotStarted, e.Message, e);
+            case DatabaseRefusedException:
+                return new StartupException(ExitCode.NoPostgres, e.Message, e);
+            case NpgsqlException or TimeoutException or SocketException:
+                NpgsqlConnectionStringBuilder parts = new(connectionString);
+                return new StartupException(
+                    ExitCode.NoPostgres,
+                    $"Cannot use database {parts.Database} on the PostgreSQL server at {parts.Host}:{parts.Port}: {e.Message} Start PostgreSQL, or correct ConnectionStrings__Coordinator.",
+                    e);
+            default:
+                return null;
+        }
+    }
+}

@@ -1,0 +1,89 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Writes HTTP responses, each with one JSON object and headers that identify the group and log position that it
+/// reflects.
+/// </summary>
+internal static class Answers
+{
+    /// <summary>
+    /// In a response, the log index that the response reflects. In a read request, the highest index that the caller
+    /// has seen.
+    /// </summary>
+    public const string IndexHeader = "X-Raft-Index";
+
+    // HTML escaping is off so that names in any script stay readable. Responses are never embedded in a page.
+    public static readonly JsonWriterOptions WriterOptions =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    public static Task WriteAsync<T>(
+        HttpContext context, JsonTypeInfo<T> type, T value, int status = StatusCodes.Status200OK, string contentType = "application/json")
+    {
+        ArrayBufferWriter<byte> buffer = new(512);
+        using (Utf8JsonWriter json = new(buffer, WriterOptions))
+            JsonSerializer.Serialize(json, value, type);
+        buffer.Write("\n"u8);
+        context.Response.StatusCode = status;
+        context.Response.ContentType = contentType;
+        return WriteBodyAsync(context, buffer.WrittenMemory);
+    }
+
+    public static Task WriteBodyAsync(HttpContext context, ReadOnlyMemory<byte> body)
+    {
+        HttpResponse response = context.Response;
+        SetSecurityHeaders(response.Headers);
+        response.ContentLength = body.Length;
+        return context.Request.Method == HttpMethods.Head
+            ? Task.CompletedTask
+            : response.Body.WriteAsync(body, context.RequestAborted).AsTask();
+    }
+
+    /// <summary>
+    /// Sets headers that prevent browsers from running a response as a page of this silo. Stored values are untrusted,
+    /// whatever their content type.
+    /// </summary>
+    public static void SetSecurityHeaders(IHeaderDictionary headers)
+    {
+        headers.XContentTypeOptions = "nosniff";
+        headers.ContentSecurityPolicy = "default-src 'none'; sandbox; frame-ancestors 'none'";
+        headers.CacheControl = "no-store";
+    }
+
+    public static void SetPositionHeaders(HttpContext context, Position? position)
+    {
+        if (position is not null)
+            SetPositionHeaders(context, position.Group, position.Term, position.Index, position.Revision);
+    }
+
+    public static void SetPositionHeaders(HttpContext context, GroupStatus status) =>
+        SetPositionHeaders(context, status.Group, status.Term, status.CommitIndex, status.Revision);
+
+    public static void SetHeader(HttpContext context, string header, long value) =>
+        context.Response.Headers[header] = value.ToString(CultureInfo.InvariantCulture);
+
+    /// <summary>Returns the session id format of the responding group.</summary>
+    public static SessionIdFormat SessionsOf(this CheckedGateway gateway, Position? position) =>
+        new(gateway.Groups, position?.Group ?? 0);
+
+    /// <inheritdoc cref="SessionsOf(CheckedGateway,Position?)"/>
+    /// <param name="fields">The fields of a request whose session id identifies the group.</param>
+    public static SessionIdFormat SessionsOf(this CheckedGateway gateway, RequestFields fields) =>
+        new(gateway.Groups, fields.RequestedGroup ?? 0);
+
+    private static void SetPositionHeaders(HttpContext context, int group, long term, long index, long revision)
+    {
+        SetHeader(context, "X-Coordinator-Group", group);
+        SetHeader(context, "X-Raft-Term", term);
+        SetHeader(context, IndexHeader, index);
+        SetHeader(context, "X-Coordinator-Revision", revision);
+    }
+}

@@ -1,0 +1,38 @@
+using Microsoft.Extensions.Primitives;
+using Microsoft.Net.Http.Headers;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Creates ETags from revisions, and responds with 304 Not Modified to a client that has the current version.
+/// </summary>
+internal static class EntityTag
+{
+    /// <summary>Returns the ETag of a key, which changes whenever the key's value or content type changes.</summary>
+    public static string OfKey(long modifyRevision) => $"\"{modifyRevision}\"";
+
+    /// <summary>
+    /// Returns the ETag of a listing. Any configuration change in the group changes it, even one outside the listing.
+    /// </summary>
+    public static string OfListing(long revision) => $"W/\"{revision}\"";
+
+    /// <summary>Sets the ETag header, and responds with 304 if the client has that version.</summary>
+    /// <returns>False if the caller must write the full response.</returns>
+    public static bool TryAnswerNotModified(HttpContext context, string tag)
+    {
+        context.Response.Headers.ETag = tag;
+        if (!IsIn(context.Request.Headers.IfNoneMatch, tag))
+            return false;
+        Answers.SetSecurityHeaders(context.Response.Headers);
+        context.Response.StatusCode = StatusCodes.Status304NotModified;
+        return true;
+    }
+
+    // If-None-Match uses weak comparison (RFC 9110), which ignores "W/". A malformed list matches nothing.
+    private static bool IsIn(StringValues header, string tag)
+    {
+        EntityTagHeaderValue own = EntityTagHeaderValue.Parse(tag);
+        return EntityTagHeaderValue.TryParseList(header, out IList<EntityTagHeaderValue>? known)
+            && known.Any(one => one.Equals(EntityTagHeaderValue.Any) || one.Compare(own, useStrongComparison: false));
+    }
+}

@@ -1,0 +1,166 @@
+using Coordinator.Grains;
+using Coordinator.Silo.Access;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Provides extension methods that add the Coordinator HTTP interface to an ASP.NET Core application.
+/// </summary>
+public static class CoordinatorHttp
+{
+    /// <summary>
+    /// Registers the options of the HTTP and WebSocket interfaces and configures Kestrel's limits to match. Connections
+    /// to clients that have disappeared are closed promptly.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="configure">An optional delegate that configures the options.</param>
+    /// <returns>The service collection, for chaining.</returns>
+    public static IServiceCollection AddCoordinatorHttp(
+        this IServiceCollection services, Action<HttpInterfaceOptions>? configure = null)
+    {
+        services.AddInterfaces().Configure(options => configure?.Invoke(options));
+        services.AddOptions<KestrelServerOptions>().Configure<IOptions<HttpInterfaceOptions>>((server, options) =>
+        {
+            server.AddServerHeader = false;
+            server.Limits.MaxConcurrentConnections = options.Value.ConnectionsMax;
+            server.Limits.MaxConcurrentUpgradedConnections = options.Value.ConnectionsMax;
+        });
+        return services;
+    }
+
+    /// <summary>
+    /// Registers the services and socket options of the interfaces without imposing limits on the rest of the hosting
+    /// application.
+    /// </summary>
+    internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaces(this IServiceCollection services)
+    {
+        services.AddOptions<SocketTransportOptions>().Configure(sockets => sockets.CreateBoundListenSocket = ListeningSocket.Bind);
+        return services.AddInterfaceServices();
+    }
+
+    /// <summary>Registers the services of the interfaces without changing the web server's socket options.</summary>
+    internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaceServices(this IServiceCollection services)
+    {
+        services.AddSingleton<AccessRefusals>();
+        services.AddSingleton(provider => new WatchQuota(provider.GetService<TimeProvider>()));
+        services.AddSingleton(provider => new RequestQuota(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
+        services.AddSingleton(provider => new LastingRequests(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
+        return services.AddOptions<HttpInterfaceOptions>();
+    }
+
+    /// <summary>
+    /// Adds middleware that converts exceptions to error responses and rejects unknown hosts and foreign origins. Add
+    /// it first in the pipeline.
+    /// </summary>
+    /// <param name="app">The application builder.</param>
+    public static void UseCoordinatorGuards(this IApplicationBuilder app)
+    {
+        ArgumentNullException.ThrowIfNull(app);
+        ILogger logger = InterfaceServices.LoggerOf(app);
+        ExceptionMiddleware exceptions = new(logger);
+        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
+        AllowedOrigins origins = new(options);
+        HostAndOriginGuard guard = new(options, origins, logger);
+        CrossOrigin crossOrigin = new(origins);
+        // Branches that are created later inherit this property.
+        app.Properties[nameof(HostAndOriginGuard)] = true;
+        app.Use(next => context => exceptions.InvokeAsync(context, next));
+        app.Use(next => context =>
+        {
+            crossOrigin.AddHeaders(context);
+            return guard.Check(context) is { } refusal ? Problems.WriteAsync(context, refusal)
+                : crossOrigin.IsPreflight(context) ? CrossOrigin.AnswerPreflightAsync(context)
+                : next(context);
+        });
+    }
+
+    /// <summary>
+    /// Adds middleware that authenticates callers by access token or by another method that the options allow.
+    /// </summary>
+    /// <remarks>
+    /// Add it after <see cref="UseCoordinatorGuards"/> and before the interfaces. An application that authenticates
+    /// callers earlier in the pipeline needs it only to support tokens.
+    /// </remarks>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    public static void UseCoordinatorAuthentication(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
+    {
+        ArgumentNullException.ThrowIfNull(app);
+        ArgumentNullException.ThrowIfNull(gateways);
+        Authenticate(app, gateways, believesApplication: false);
+    }
+
+    /// <summary>
+    /// Compensates for middleware that the application did not add. Each interface calls this method.
+    /// </summary>
+    /// <remarks>
+    /// If the options require authentication and <see cref="UseCoordinatorAuthentication"/> was not called, it adds
+    /// authentication that also trusts the application's own. A missing <see cref="UseCoordinatorGuards"/> only logs a
+    /// warning, because the allowed host names may not be configured.
+    /// </remarks>
+    internal static void AddWhatIsMissing(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
+    {
+        if (app.Properties.TryAdd(nameof(HostAndOriginGuard), true))
+            InterfaceServices.LoggerOf(app).GuardsMissing();
+        if (InterfaceServices.OptionsOf(app).RequireAuthentication && !app.Properties.ContainsKey(nameof(Authenticator)))
+            Authenticate(app, gateways, believesApplication: true);
+    }
+
+    private static void Authenticate(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, bool believesApplication)
+    {
+        TimeProvider time = InterfaceServices.TimeOf(app);
+        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
+        if (options.RequireAuthentication && string.IsNullOrWhiteSpace(options.OperatorToken))
+            InterfaceServices.LoggerOf(app).OperatorMissing();
+        Authenticator authenticator = new(
+            options, new AccessTokenCache(gateways[0], time), InterfaceServices.RefusalsOf(app), time, believesApplication);
+        app.Use(next => context => authenticator.InvokeAsync(context, next));
+        app.Properties[nameof(Authenticator)] = true;
+    }
+
+    /// <summary>
+    /// Adds terminal middleware that reports that the silo is starting. It is used until the groups are available.
+    /// </summary>
+    internal static void MapStarting(this IApplicationBuilder app) => app.Run(
+        context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : StartingAnswer.WriteAsync(context));
+
+    /// <summary>
+    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. Browsers get the console at
+    /// its root.
+    /// </summary>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateway">The gateway of the cluster's only group.</param>
+    public static void MapCoordinatorHttp(this IApplicationBuilder app, GroupGateway gateway) =>
+        MapCoordinatorHttp(app, [gateway]);
+
+    /// <summary>
+    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. Browsers get the console at
+    /// its root.
+    /// </summary>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    public static void MapCoordinatorHttp(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
+    {
+        ArgumentNullException.ThrowIfNull(app);
+        AddWhatIsMissing(app, gateways);
+        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
+        ILogger logger = InterfaceServices.LoggerOf(app);
+        AccessRefusals refusals = InterfaceServices.RefusalsOf(app);
+        CheckedGateway checkedGateway = InterfaceServices.GatewayOf(app, gateways);
+        EventStreams streams = new(checkedGateway, options, InterfaceServices.TimeOf(app), logger, InterfaceServices.StoppingOf(app));
+        SnapshotSender snapshots = new(options, InterfaceServices.TimeOf(app), logger);
+        HttpRouter router = new(checkedGateway, options, streams, snapshots, refusals);
+        // ASP.NET Core routing is not used, because the router parses the raw request target.
+        app.Run(context =>
+        {
+            // Limit only this request, because the application may accept larger bodies on other routes.
+            if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
+                body.MaxRequestBodySize = HttpInterfaceOptions.BodyBytesMax;
+            return ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : router.RouteAsync(context);
+        });
+    }
+}

@@ -1,0 +1,54 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Formats the audit log as server-sent events, one per record, with the record number as the id. A client that
+/// reconnects with its last id resumes at the next record.
+/// </summary>
+internal sealed class AuditEventFormatter : IWatchEventFormatter
+{
+    private bool _hasBegun;
+
+    public bool IsMidEvent => false;
+
+    /// <summary>
+    /// Reads the watch from a request. Without a record number, the watch starts at the oldest retained record.
+    /// </summary>
+    public static Watch ReadWatch(HttpContext context, RequestFields fields)
+    {
+        if (fields.Has("limit"))
+            fields.Refuse(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
+        // Last-Event-ID overrides "after", because a reconnecting browser repeats its original parameters.
+        long? after = fields.NonNegativeNumber("after");
+        if (EventStreams.LastEventId(context, fields) is { } last)
+            after = last;
+        if (after == long.MaxValue)
+            fields.Refuse(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
+        return new Watch
+        {
+            Audit = new WatchAudit { FromNumber = after is { } known and < long.MaxValue ? known + 1 : 0 },
+            SeenIndex = HttpQueries.SeenIndex(context, fields),
+        };
+    }
+
+    public IEnumerable<ReadOnlyMemory<byte>> Format(WatchPage page)
+    {
+        ServerSentEventBuffer text = new();
+        if (!_hasBegun || page.Audit.Count == 0)
+        {
+            long told = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
+            text.AddEvent("progress", told, ResponseJson.Default.ProgressJson, new(Number: told));
+        }
+        _hasBegun = true;
+        foreach (AuditRecord record in page.Audit)
+        {
+            text.AddEvent("change", record.Number, ResponseJson.Default.AuditRecordJson, AuditRecordJson.Of(record));
+            if (!text.HasPiece)
+                continue;
+            yield return text.TakePiece();
+            text.ClearTaken();
+        }
+        yield return text.TakePiece();
+    }
+}

@@ -1,0 +1,69 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Reads a watch one page at a time. A wait for a page can time out without losing the page. Disposal always ends the
+/// watch, even during a wait.
+/// </summary>
+internal sealed class WatchReader : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _ended;
+    private readonly CancellationToken _stopping;
+    private readonly IAsyncEnumerator<WatchPage> _pages;
+    private Task<bool>? _next;
+
+    /// <summary>Creates the reader.</summary>
+    /// <param name="abandoned">
+    /// Canceled when the client disconnects, which causes an <see cref="OperationCanceledException"/>.
+    /// </param>
+    /// <param name="stopping">Canceled when the silo stops, which produces a final page with an error.</param>
+    public WatchReader(
+        CheckedGateway gateway, int? group, Watch watch, Caller caller, CancellationToken abandoned, CancellationToken stopping)
+    {
+        _stopping = stopping;
+        _ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, stopping);
+        _pages = gateway.WatchAsync(group, watch, caller, _ended.Token).GetAsyncEnumerator(CancellationToken.None);
+    }
+
+    /// <summary>Waits for the next page. A page with an error is the last.</summary>
+    /// <returns>The page, or null on timeout, in which case the next call continues the wait.</returns>
+    public async Task<WatchPage?> NextAsync(TimeSpan patience, TimeProvider time)
+    {
+        _next ??= _pages.MoveNextAsync().AsTask();
+        try
+        {
+            bool more = await _next.WaitAsync(patience, time, CancellationToken.None);
+            _next = null;
+            return more ? _pages.Current : LastPage(ErrorCode.Internal);
+        }
+        catch (TimeoutException)
+        {
+            return null;
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            return LastPage(ErrorCode.Stopping);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _ended.CancelAsync();
+        try
+        {
+            // An async enumerator must not be disposed while MoveNextAsync is pending.
+            if (_next is not null)
+                await _next;
+        }
+        catch (OperationCanceledException)
+        {
+            // The cancellation was requested above.
+        }
+        await _pages.DisposeAsync();
+        _ended.Dispose();
+    }
+
+    private static WatchPage LastPage(ErrorCode code) => new() { Error = code, Message = ErrorText.Of(code) };
+}

@@ -1,0 +1,74 @@
+namespace Coordinator.Silo.Http;
+
+/// <summary>Handles a request that matched a route.</summary>
+/// <param name="parameter">
+/// The path segments that matched the template's parameters, in order and still percent-encoded.
+/// </param>
+internal delegate Task RouteHandler(HttpContext context, RequestTarget target, string[] parameter);
+
+/// <summary>
+/// A method and path of the HTTP interface. Every route in the router's list is served, documented and fuzzed. The only
+/// other paths are the console's files.
+/// </summary>
+/// <param name="Method">The HTTP method. GET also handles HEAD.</param>
+/// <param name="Template">
+/// Literal segments and parameters. A parameter matches one segment, except "{name}", which matches all remaining
+/// segments and can occur at most once.
+/// </param>
+internal sealed record HttpRoute(string Method, string Template, RouteHandler Handler)
+{
+    public const string NameParameter = "{name}";
+
+    private readonly string[] _parts = Template[1..].Split('/');
+
+    // Compare case-sensitively, as Kestrel does. It expects a response body for "HeAD".
+    public bool Serves(string method) =>
+        method == Method || (method == HttpMethods.Head && Method == HttpMethods.Get);
+
+    /// <summary>Matches a path against the template.</summary>
+    /// <returns>The segments that match the parameters, or null if the path does not match.</returns>
+    public string[]? Match(ReadOnlySpan<string> segments)
+    {
+        int name = Array.IndexOf(_parts, NameParameter);
+        if (name < 0)
+            return Fits(_parts, segments) ? Parameters(_parts, segments) : null;
+        int tail = _parts.Length - name - 1;
+        int count = segments.Length - name - tail;
+        // An empty name before a verb matches and is rejected as invalid later. An empty name at the end is the
+        // collection's path.
+        return count >= (tail == 0 ? 1 : 0)
+            && Fits(_parts.AsSpan(0, name), segments[..name]) && Fits(_parts.AsSpan(name + 1), segments[^tail..])
+                ? segments[name..^tail].ToArray()
+                : null;
+    }
+
+    private static bool Fits(ReadOnlySpan<string> parts, ReadOnlySpan<string> segments)
+    {
+        if (parts.Length != segments.Length)
+            return false;
+        for (int i = 0; i < parts.Length; i++)
+        {
+            if (!IsParameter(parts[i]) && parts[i] != segments[i])
+                return false;
+        }
+        return true;
+    }
+
+    private static string[] Parameters(ReadOnlySpan<string> parts, ReadOnlySpan<string> segments)
+    {
+        List<string> parameters = [];
+        for (int i = 0; i < parts.Length; i++)
+        {
+            if (IsParameter(parts[i]))
+                parameters.Add(segments[i]);
+        }
+        return [.. parameters];
+    }
+
+    private static bool IsParameter(string part) => part.StartsWith('{');
+
+    public static RouteHandler WithName(Func<HttpContext, RequestTarget, string, Task> next) =>
+        (context, target, parameter) => RequestTarget.ReadName(parameter, out string name) is { } refusal
+            ? Problems.WriteAsync(context, refusal)
+            : next(context, target, name);
+}

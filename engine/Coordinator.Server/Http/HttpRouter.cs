@@ -1,0 +1,84 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Telemetry;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Routes a request by matching the segments of its raw target before they are decoded.</summary>
+internal sealed class HttpRouter(
+    CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRefusals refusals)
+{
+    /// <summary>All routes except /v1/connect. The first match handles the request.</summary>
+    public IReadOnlyList<HttpRoute> Routes { get; } =
+    [
+        .. new SessionResource(gateway, options).Routes,
+        .. new WaitResource(gateway, options).Routes,
+        .. new HoldingResource(gateway, options, HoldingKind.Lock).Routes,
+        .. new HoldingResource(gateway, options, HoldingKind.Semaphore).Routes,
+        .. new HoldingResource(gateway, options, HoldingKind.Election, streams).Routes,
+        .. new LeaseResource(gateway, options).Routes,
+        .. new ForcedReleaseLogResource(gateway).Routes,
+        .. new SearchResource(gateway).Routes,
+        .. new PastHoldingResource(gateway).Routes,
+        .. new JobResource(gateway, options).Routes,
+        .. new ConfigResource(gateway, options, streams).Routes,
+        .. new TransactionResource(gateway).Routes,
+        .. new ReleaseResource(gateway, options).Routes,
+        .. new AccessResource(gateway).Routes,
+        .. new AccessTokenResource(gateway, options).Routes,
+        .. new AuditResource(gateway, refusals, streams).Routes,
+        .. new GroupResource(gateway, options).Routes,
+        .. new SnapshotResource(gateway, snapshots).Routes,
+        .. new StatusResource(gateway).Routes,
+        .. MetricsResource.Routes,
+    ];
+
+    public Task RouteAsync(HttpContext context)
+    {
+        RequestTarget target = RequestTarget.Of(context);
+        string method = context.Request.Method;
+        List<HttpRoute> others = [];
+        foreach (HttpRoute route in Routes)
+        {
+            if (route.Match(target.Segments) is not { } parameter)
+                continue;
+            if (route.Serves(method))
+            {
+                HttpSpans.Name(context, route);
+                return route.Handler(context, target, parameter);
+            }
+            others.Add(route);
+        }
+        return RefuseAsync(context, others);
+    }
+
+    private Task RefuseAsync(HttpContext context, List<HttpRoute> others)
+    {
+        if (others.Count == 0)
+        {
+            return Problems.UnknownPathAsync(context,
+                $"Unknown path. The available paths are /v1/connect, {string.Join(", ", Routes.Select(route => route.Template).Distinct())}.");
+        }
+
+        string[] verbs = HttpMethods.IsPost(context.Request.Method) ? VerbsOf(others) : [];
+        return verbs.Length > 0
+            ? Problems.UnknownPathAsync(context,
+                $"The path of a POST request must end with an action: {string.Join(" or ", verbs)}.")
+            : Problems.MethodNotAllowedAsync(context, AllowedOf(others));
+    }
+
+    /// <summary>Returns the templates that add an action to the name in any of the given routes.</summary>
+    private string[] VerbsOf(List<HttpRoute> named) =>
+    [
+        .. Routes.Select(route => route.Template).Where(template => named.Any(route =>
+            route.Template.EndsWith(HttpRoute.NameParameter, StringComparison.Ordinal)
+            && template.StartsWith($"{route.Template}/", StringComparison.Ordinal))),
+    ];
+
+    private static string AllowedOf(List<HttpRoute> routes)
+    {
+        IEnumerable<string> methods = routes.Select(route => route.Method);
+        return string.Join(", ", methods.SelectMany(
+            method => HttpMethods.IsGet(method) ? new[] { method, HttpMethods.Head } : [method]).Distinct());
+    }
+}

@@ -1,0 +1,47 @@
+using Coordinator.Contracts;
+using Google.Protobuf.Collections;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Reads and writes the "also" field of an acquire and its response, which lists additional resources that are acquired
+/// atomically with the first.
+/// </summary>
+internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
+{
+    public static List<AlsoAcquire> Read(RequestFields fields)
+    {
+        List<AlsoAcquire> also = [];
+        foreach (RequestFields one in fields.List("also"))
+        {
+            also.Add(ReadOne(one));
+            if (one.Validate() is { } refusal)
+                fields.Refuse(refusal.Code, refusal.Message);
+        }
+        return also;
+    }
+
+    public static IEnumerable<AlsoAcquireJson>? Of(RepeatedField<AlsoAcquire> also, CommandResult result) => also.Count == 0
+        ? null
+        : also.Select((one, i) => new AlsoAcquireJson(HoldingJson.KindName(one.Kind), one.Name, i < result.AlsoFloors.Count ? result.AlsoFloors[i] : null));
+
+    private static AlsoAcquire ReadOne(RequestFields fields)
+    {
+        bool isSemaphore = fields.Choice("kind", "lock", "semaphore") == "semaphore";
+        AlsoAcquire also = new()
+        {
+            Kind = isSemaphore ? HoldingKind.Semaphore : HoldingKind.Lock,
+            Name = fields.Text("name", ResourceName.Problem, ErrorCode.InvalidName),
+        };
+        if (isSemaphore)
+        {
+            also.Permits = (int)Math.Max(1, fields.PositiveNumber("permits", Limits.PermitsMax));
+            also.Limit = (int)fields.PositiveNumber("limit", Limits.PermitsMax);
+        }
+        else
+        {
+            also.Shared = fields.Choice("mode", "exclusive", "shared") == "shared";
+        }
+        return also;
+    }
+}

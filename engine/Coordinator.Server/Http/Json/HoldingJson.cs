@@ -1,0 +1,84 @@
+using System.Text.Json.Nodes;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Writes a lock, semaphore, election or lease as JSON properties, with its holders and its waiters in queue order.
+/// </summary>
+internal sealed record HoldingJson(
+    string? Kind, string Name, long? Limit, decimal? LockDelaySeconds, IEnumerable<HolderJson> Holders, long? HoldersLeftOut,
+    IEnumerable<WaiterJson>? Waiters, long? WaitersLeftOut)
+{
+    public static string KindName(HoldingKind kind) => kind switch
+    {
+        HoldingKind.Lock => "lock",
+        HoldingKind.Semaphore => "semaphore",
+        HoldingKind.Election => "election",
+        _ => "lease",
+    };
+
+    /// <summary>Returns the kind with the given name, or null if there is none.</summary>
+    public static HoldingKind? KindOf(string name)
+    {
+        foreach (HoldingKind kind in Enum.GetValues<HoldingKind>())
+        {
+            if (KindName(kind) == name)
+                return kind;
+        }
+        return null;
+    }
+
+    public static HoldingJson Of(SessionIdFormat sessions, LockInfo info, bool withKind = false) => new(
+        withKind ? KindName(info.Kind) : null, info.Name,
+        Limit: info.Kind == HoldingKind.Semaphore ? info.Limit : null,
+        LockDelaySeconds: info.DelayUs > 0 ? JsonFormat.Seconds(info.DelayUs) : null,
+        info.Holders.Select(holder => HolderJson.Of(sessions, info.Kind, holder)), JsonFormat.OmitZero(info.HoldersLeftOut),
+        info.Kind == HoldingKind.Lease ? null : info.Waiters.Select(waiter => WaiterJson.Of(sessions, info.Kind, waiter)),
+        JsonFormat.OmitZero(info.WaitersLeftOut));
+
+    /// <summary>The remaining time of a wait: a number of seconds, or the string "unbounded".</summary>
+    public static JsonValue Remaining(long remainingUs) =>
+        remainingUs < 0 ? JsonValue.Create(HoldingResource.Unbounded) : JsonValue.Create(JsonFormat.Seconds(remainingUs));
+
+    public static string ModeOf(bool isShared, bool isUpgradeable) =>
+        isUpgradeable ? "upgradeable" : isShared ? "shared" : "exclusive";
+}
+
+internal sealed record HolderJson(
+    string? LeaseId, string? SessionId, long Token, DateTimeOffset? Since, decimal HeldSeconds, string? Owner, string? Label, string? SessionMetadata,
+    decimal? RemainingSeconds, long? Holds, long? Floor, string? ReleaseRequested, decimal? ReleaseRequestedSeconds,
+    string? Mode, long? Permits, string? Value, string? TraceId)
+{
+    public static HolderJson Of(SessionIdFormat sessions, HoldingKind kind, LockHolder holder) => new(
+        LeaseId: kind == HoldingKind.Lease ? JsonFormat.Id(holder.Token) : null,
+        SessionId: kind != HoldingKind.Lease ? sessions.Format(holder.SessionId) : null,
+        holder.Token, JsonFormat.Time(holder.SinceUnixMs), JsonFormat.Seconds(holder.HeldUs),
+        Owner: kind == HoldingKind.Lease ? holder.Label : null,
+        Label: kind != HoldingKind.Lease ? holder.Label : null,
+        SessionMetadata: kind != HoldingKind.Lease ? holder.SessionMetadata : null,
+        RemainingSeconds: holder.RemainingUs >= 0 ? JsonFormat.Seconds(holder.RemainingUs) : null,
+        Holds: holder.Holds > 1 ? holder.Holds : null,
+        // The floor of an exclusive grant equals its token and is omitted.
+        Floor: holder.Floor != 0 && holder.Floor != holder.Token ? holder.Floor : null,
+        ReleaseRequested: holder.ReleaseRequested ? holder.ReleaseReason : null,
+        ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonFormat.Seconds(holder.ReleaseRequestedUs) : null,
+        Mode: kind == HoldingKind.Lock ? HoldingJson.ModeOf(holder.Shared, holder.Upgradeable) : null,
+        Permits: kind == HoldingKind.Semaphore ? holder.Permits : null,
+        Value: kind == HoldingKind.Election ? holder.Value : null,
+        JsonFormat.OmitEmpty(holder.TraceId));
+}
+
+internal sealed record WaiterJson(
+    string SessionId, long EntryIndex, decimal WaitedSeconds, JsonValue RemainingSeconds, string Label, string SessionMetadata, long? Resources,
+    string? Mode, long? Permits, string? Value, string? TraceId)
+{
+    public static WaiterJson Of(SessionIdFormat sessions, HoldingKind kind, LockWaiter waiter) => new(
+        sessions.Format(waiter.SessionId), waiter.EntryIndex, JsonFormat.Seconds(waiter.WaitedUs), HoldingJson.Remaining(waiter.RemainingUs),
+        waiter.Label, waiter.SessionMetadata,
+        Resources: waiter.Resources > 1 ? waiter.Resources : null,
+        Mode: kind != HoldingKind.Lock ? null : waiter.Upgrade ? "upgrade" : HoldingJson.ModeOf(waiter.Shared, waiter.Upgradeable),
+        Permits: kind == HoldingKind.Semaphore ? waiter.Permits : null,
+        Value: kind == HoldingKind.Election ? waiter.Value : null,
+        JsonFormat.OmitEmpty(waiter.TraceId));
+}

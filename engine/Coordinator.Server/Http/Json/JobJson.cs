@@ -1,0 +1,55 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Writes a scheduled job as JSON properties: its schedule, its runs and the instances that can run it.
+/// </summary>
+internal sealed record JobJson(
+    string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
+    decimal? LastSuccessAgoSeconds, RunJson? Run, RunJson? Pending, IEnumerable<RunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
+    bool Followed, bool Once)
+{
+    public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
+    {
+        ["succeeded"] = RunOutcome.Succeeded,
+        ["failed"] = RunOutcome.Failed,
+        ["stopped"] = RunOutcome.Stopped,
+        ["handedOver"] = RunOutcome.HandedOver,
+        ["lost"] = RunOutcome.Lost,
+    };
+
+    public static JobJson Of(JobInfo job) => new(
+        job.Name, job.Schedule, job.ScheduleVersion, JsonFormat.Time(job.ScheduleSinceUnixMs), job.Paused,
+        JsonFormat.Time(job.DueAfterUnixMs), JsonFormat.Time(job.NextDueUnixMs),
+        LastSuccessAgoSeconds: job.LastSuccessUs >= 0 ? JsonFormat.Seconds(job.LastSuccessUs) : null,
+        Run: job.Run is { } run ? Started(run) with { RunningSeconds = JsonFormat.Seconds(run.StartedAgoUs) } : null,
+        Pending: job.Pending is { } pending
+            ? Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with { WaitSeconds = JsonFormat.Seconds(pending.WaitUs) }
+            : null,
+        job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once);
+
+    private static RunJson Ended(JobRunInfo past) => Started(past) with
+    {
+        EndedAt = JsonFormat.Time(past.EndedUnixMs),
+        TookSeconds = JsonFormat.Seconds(past.TookUs),
+        Outcome = Outcomes.First(outcome => outcome.Value == past.Outcome).Key,
+        Message = JsonFormat.OmitEmpty(past.Message),
+    };
+
+    private static RunJson Started(JobRunInfo run) => Attempt(run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor) with
+    {
+        Token = run.Token,
+        Instance = run.Instance,
+        StartedAt = JsonFormat.Time(run.StartedUnixMs),
+    };
+
+    private static RunJson Attempt(long dueUnixMs, int attempt, int failures, bool isAskedFor) =>
+        new(JsonFormat.Time(dueUnixMs), attempt, JsonFormat.OmitZero(failures), isAskedFor ? true : null);
+}
+
+/// <summary>A pending, current or past run of a job.</summary>
+internal sealed record RunJson(
+    DateTimeOffset? DueAt, int Attempt, long? Failures, bool? AskedFor, decimal? WaitSeconds = null,
+    long? Token = null, string? Instance = null, DateTimeOffset? StartedAt = null, decimal? RunningSeconds = null,
+    DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null);

@@ -1,0 +1,28 @@
+using System.Text.Json.Nodes;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Writes a session as JSON properties.</summary>
+internal sealed record SessionJson(
+    string SessionId, decimal TtlSeconds, decimal RemainingSeconds, decimal AgeSeconds, string Metadata, string Caller, IEnumerable<string> Locks,
+    int Waiting, IEnumerable<SessionHoldingJson>? Holdings = null, IEnumerable<SessionWaitJson>? WaitsFor = null)
+{
+    public static SessionJson Of(SessionIdFormat sessions, SessionInfo session) => new(
+        sessions.Format(session.SessionId), JsonFormat.Seconds(session.TtlUs), JsonFormat.Seconds(session.RemainingUs), JsonFormat.Seconds(session.AgeUs),
+        session.Metadata, session.Caller, session.Locks, session.Waiting);
+
+    /// <summary>Writes the session's grants and waits. Used only in responses about a single session.</summary>
+    public static SessionJson WithHoldings(SessionIdFormat sessions, SessionInfo session) => Of(sessions, session) with
+    {
+        Holdings = session.Holdings.Select(holding => new SessionHoldingJson(
+            HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonFormat.OmitZero(holding.RequestId),
+            holding.ReleaseRequested ? holding.ReleaseReason : null)),
+        WaitsFor = session.Waits.Select(wait => new SessionWaitJson(
+            HoldingJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonFormat.Seconds(wait.WaitedUs), HoldingJson.Remaining(wait.RemainingUs))),
+    };
+}
+
+internal sealed record SessionHoldingJson(string Kind, string Name, long Token, long? RequestId, string? ReleaseRequested);
+
+internal sealed record SessionWaitJson(string Kind, string Name, long EntryIndex, decimal WaitedSeconds, JsonValue RemainingSeconds);

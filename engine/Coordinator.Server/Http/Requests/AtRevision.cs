@@ -1,0 +1,43 @@
+using System.Globalization;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Reads the "revision" or "at" field of a request for earlier settings. A time is resolved to the revision that was
+/// current then, which a response header reports.
+/// </summary>
+internal static class AtRevision
+{
+    public const string Header = "X-Coordinator-At-Revision";
+
+    /// <summary>Determines the requested revision.</summary>
+    /// <param name="prefix">The prefix of the requested keys.</param>
+    /// <param name="isKey">Whether <paramref name="prefix"/> is a single key, which then determines the group.</param>
+    /// <returns>The revision, 0 if neither field is present, or null if an error response has been written.</returns>
+    public static async Task<long?> ReadAsync(HttpContext context, CheckedGateway gateway, RequestFields fields, string prefix, bool isKey = false)
+    {
+        bool isBoth = fields.Has("at") && fields.Has("revision");
+        long revision = fields.PositiveNumber("revision");
+        long unixMs = fields.UnixMilliseconds("at");
+        if (isBoth)
+            fields.Refuse(ErrorCode.InvalidRequest, "Specify either \"revision\" or \"at\", but not both.");
+        if (unixMs == 0)
+            return revision;
+        fields.ReadGroup(gateway.Groups);
+        Query query = new() { FindRevision = new FindRevision { UnixMs = unixMs, Prefix = prefix } };
+        int? group = isKey ? GroupOfName.Of(prefix, gateway.Groups) : fields.RequestedGroup;
+        QueryAnswer answer = await gateway.QueryAsync(group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+        if (answer.Error != ErrorCode.Ok)
+        {
+            await Problems.WriteAsync(context, answer.Error, ErrorText.WithOldestTime(answer), answer.LeaderHint);
+            return null;
+        }
+        Answers.SetHeader(context, Header, answer.Revision);
+        return answer.Revision;
+    }
+
+    public static string TextOf(long unixMs) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(unixMs).ToString("yyyy-MM-ddTHH:mm:ss.fffzzz", CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,102 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Executes the commands of HTTP requests.</summary>
+internal static class HttpCommands
+{
+    /// <summary>
+    /// Creates a command with the session id and request id from the fields. If both are present, a retry receives the
+    /// original response (rule 14).
+    /// </summary>
+    /// <param name="groups">The number of groups in the cluster.</param>
+    public static Command NewCommand(RequestFields fields, bool sessionRequired, int groups)
+    {
+        Command command = new()
+        {
+            SessionId = fields.Session("sessionId", sessionRequired, groups),
+            RequestId = fields.PositiveNumber("requestId"),
+            AnsweredBelow = fields.PositiveNumber("answeredBelow"),
+        };
+        // Without this check, the caller would wrongly assume that retries are deduplicated.
+        if (command.SessionId == 0 && (command.RequestId > 0 || command.AnsweredBelow > 0))
+            fields.Refuse(ErrorCode.InvalidRequest, "\"sessionId\" is required because request ids are scoped to a session.");
+        if (command.AnsweredBelow > command.RequestId)
+        {
+            fields.Refuse(ErrorCode.InvalidRequest,
+                "\"answeredBelow\" requires \"requestId\" and must not be greater than it.");
+        }
+
+        return command;
+    }
+
+    /// <summary>Executes a command whose fields are in the body. The query string must be empty.</summary>
+    /// <inheritdoc cref="ExecuteAsync(HttpContext,CheckedGateway,Command,RequestFields)"/>
+    public static async Task<CommandAnswer?> ExecuteAsync(
+        HttpContext context, RequestTarget target, CheckedGateway gateway, Command command, RequestFields fields)
+    {
+        if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is not { } refusal)
+            return await ExecuteAsync(context, gateway, command, fields);
+        await Problems.WriteAsync(context, refusal);
+        return null;
+    }
+
+    /// <summary>Executes the command and sets the position headers.</summary>
+    /// <param name="fields">The request's fields, which may specify its group.</param>
+    /// <returns>The response, or null if an error response has been written.</returns>
+    public static async Task<CommandAnswer?> ExecuteAsync(
+        HttpContext context, CheckedGateway gateway, Command command, RequestFields fields)
+    {
+        Caller caller = InterfaceServices.CallerOf(context);
+        CommandAnswer answer = command.AcquireLock is { WaitUs: not 0 }
+            ? await WaitAsync(context, gateway, command, fields, caller)
+            : await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted);
+        Answers.SetPositionHeaders(context, answer.Position);
+        if (answer.Result.Error == ErrorCode.Ok)
+            return answer;
+        await Problems.WriteAsync(context, answer.Result.Error, answer.Message, answer.LeaderHint, quota: answer.Result.Quota);
+        return null;
+    }
+
+    private static async Task<CommandAnswer> WaitAsync(
+        HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
+    {
+        LastingRequests lasting = InterfaceServices.LastingRequestsOf(context);
+        if (!lasting.TryEnter())
+            return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Overloaded }, Message = lasting.Refusal };
+        try
+        {
+            return caller.IsForGood
+                ? await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted)
+                : await WaitWhileGoodAsync(context, gateway, command, fields, caller);
+        }
+        finally
+        {
+            lasting.Leave();
+        }
+    }
+
+    /// <summary>
+    /// Executes a waiting acquire. If the caller's credential becomes invalid, the wait is canceled as if the caller
+    /// had disconnected.
+    /// </summary>
+    private static async Task<CommandAnswer> WaitWhileGoodAsync(
+        HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
+    {
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
+        Task<CommandAnswer> answering = gateway.ExecuteAsync(fields.RequestedGroup, command, caller, ended.Token);
+        Task outdated = caller.WhenOutdatedAsync(InterfaceServices.TimeOf(context), ended.Token);
+        await Task.WhenAny(answering, outdated);
+        await ended.CancelAsync();
+        await outdated;
+        try
+        {
+            return await answering;
+        }
+        catch (OperationCanceledException) when (!context.RequestAborted.IsCancellationRequested)
+        {
+            return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Unauthenticated }, Message = Caller.Ended };
+        }
+    }
+}

@@ -1,0 +1,55 @@
+using System.Globalization;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Microsoft.Extensions.Primitives;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Executes the queries of HTTP requests.</summary>
+internal static class HttpQueries
+{
+    /// <summary>Reads the fields that all queries share, executes the query and sets the position headers.</summary>
+    /// <param name="showsSecrets">False if the response will not include the values of secret keys.</param>
+    /// <returns>The response, or null if an error response has been written.</returns>
+    public static async Task<QueryAnswer?> ExecuteAsync(
+        HttpContext context, CheckedGateway gateway, Query query, RequestFields fields, bool showsSecrets = true)
+    {
+        query.Serializable = fields.Choice("consistency", "linearizable", "serializable") == "serializable";
+        query.SeenIndex = SeenIndex(context, fields);
+        fields.ReadGroup(gateway.Groups);
+        if (fields.Validate() is { } refusal)
+        {
+            await Problems.WriteAsync(context, refusal);
+            return null;
+        }
+        QueryAnswer answer = await gateway.QueryAsync(
+            fields.RequestedGroup, query, InterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets);
+        Answers.SetPositionHeaders(context, answer.Position);
+        if (answer.Error == ErrorCode.Ok)
+            return answer;
+        await Problems.WriteAsync(context, answer.Error, answer.Message, answer.LeaderHint);
+        return null;
+    }
+
+    /// <summary>
+    /// Reads the X-Raft-Index header. A caller that sends the index of an earlier response never reads an older state
+    /// (rule 23).
+    /// </summary>
+    public static long SeenIndex(HttpContext context, RequestFields fields) =>
+        TryReadNumber(context.Request.Headers[Answers.IndexHeader], out long? index)
+            ? index ?? 0
+            : fields.Refuse(ErrorCode.InvalidRequest, $"{Answers.IndexHeader} must be an integer: the index from an earlier response.");
+
+    /// <summary>Parses a numeric header.</summary>
+    /// <param name="number">The value, or null if the header is missing.</param>
+    /// <returns>False if the header is present but is not a single number.</returns>
+    public static bool TryReadNumber(StringValues header, out long? number)
+    {
+        number = null;
+        if (header.Count == 0)
+            return true;
+        bool isNumber = long.TryParse(header, NumberStyles.None, CultureInfo.InvariantCulture, out long value);
+        number = value;
+        return isNumber;
+    }
+}

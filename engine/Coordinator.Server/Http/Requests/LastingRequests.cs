@@ -1,0 +1,26 @@
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Counts long-running HTTP requests: waiting acquires and event streams. Each occupies a connection, so they are
+/// limited to less than the silo's connection limit. That leaves room for releases and keep-alives. This type is
+/// thread-safe.
+/// </summary>
+internal sealed class LastingRequests(int connectionsMax)
+{
+    private readonly int _max = Math.Max(1, connectionsMax - Math.Max(1, connectionsMax / 10));
+    private int _open;
+
+    public string Refusal => $"This server has reached its limit of {_max} waiting requests and event streams over HTTP. The remaining connections are reserved for short requests such as releases.";
+
+    /// <summary>Counts a new long-running request.</summary>
+    /// <returns>False if the limit has been reached.</returns>
+    public bool TryEnter()
+    {
+        if (Interlocked.Increment(ref _open) <= _max)
+            return true;
+        Leave();
+        return false;
+    }
+
+    public void Leave() => Interlocked.Decrement(ref _open);
+}

@@ -1,0 +1,52 @@
+using System.Globalization;
+using Coordinator.Contracts;
+using Microsoft.Extensions.Primitives;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>The preconditions of a PUT or DELETE of a key. A value of 0 means that the key must not exist.</summary>
+/// <remarks>
+/// They come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or from the
+/// fields expectedVersion and expectedRevision.
+/// </remarks>
+internal readonly record struct Preconditions(long? Version, long? ModifyRevision)
+{
+    public static Preconditions Read(HttpRequest request, RequestFields fields)
+    {
+        long? version = fields.NonNegativeNumber("expectedVersion");
+        long? revision = fields.NonNegativeNumber("expectedRevision");
+        StringValues match = request.Headers.IfMatch, noneMatch = request.Headers.IfNoneMatch;
+        if (match.Count + noneMatch.Count == 0)
+            return new Preconditions(version, revision);
+        if (match.Count + noneMatch.Count > 1 || revision is not null)
+        {
+            fields.Refuse(ErrorCode.InvalidRequest,
+                "Specify only one of If-Match, If-None-Match and \"expectedRevision\".");
+        }
+        else if (noneMatch.Count == 1 && noneMatch[0] != "*")
+        {
+            fields.Refuse(ErrorCode.InvalidRequest, "If-None-Match supports only *, which requires that the key does not exist.");
+        }
+        else if (noneMatch.Count == 1)
+        {
+            return new Preconditions(version, 0);
+        }
+        else if (RevisionOf(match[0]) is { } expected)
+        {
+            return new Preconditions(version, expected);
+        }
+        else
+        {
+            fields.Refuse(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not a valid ETag of a key. Expected a revision in quotes.");
+        }
+
+        return default;
+    }
+
+    // "*" and lists are not supported, because the group compares against a single revision.
+    private static long? RevisionOf(string? tag) =>
+        tag is ['"', .. var digits, '"']
+        && long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision > 0
+            ? revision
+            : null;
+}

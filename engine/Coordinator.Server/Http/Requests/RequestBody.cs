@@ -1,0 +1,52 @@
+using System.Buffers;
+using System.IO.Pipelines;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Reads a request body without ever buffering more than a given limit.</summary>
+internal static class RequestBody
+{
+    /// <summary>Reads the body.</summary>
+    /// <returns>
+    /// The body, or null if it exceeds <paramref name="bytesMax"/>, in which case the rest is left unread.
+    /// </returns>
+    public static async Task<ReadOnlyMemory<byte>?> ReadAsync(HttpContext context, int bytesMax)
+    {
+        long? stated = context.Request.ContentLength;
+        if (stated > bytesMax)
+            return null;
+        if (stated == 0)
+            return ReadOnlyMemory<byte>.Empty;
+        ArrayBufferWriter<byte> body = new((int)(stated ?? 1024));
+        PipeReader reader = context.Request.BodyReader;
+        while (true)
+        {
+            ReadResult read = await ReadSomeAsync(reader, context.RequestAborted);
+            bool tooLarge = body.WrittenCount + read.Buffer.Length > bytesMax;
+            if (!tooLarge)
+            {
+                foreach (ReadOnlyMemory<byte> segment in read.Buffer)
+                    body.Write(segment.Span);
+            }
+            // Consume the bytes instead of only examining them, because HTTP/2 flow control depends on consumed bytes.
+            reader.AdvanceTo(read.Buffer.End);
+            if (tooLarge)
+                return null;
+            if (read.IsCompleted)
+                return body.WrittenMemory;
+        }
+    }
+
+    private static async ValueTask<ReadResult> ReadSomeAsync(PipeReader reader, CancellationToken aborted)
+    {
+        try
+        {
+            return await reader.ReadAsync(aborted);
+        }
+        catch (IOException e) when (e.InnerException is OverflowException)
+        {
+            // Kestrel reports an overflowing chunk size this way. It reports all other framing errors as a bad request.
+            throw new BadHttpRequestException(e.Message, StatusCodes.Status400BadRequest, e);
+        }
+    }
+}

@@ -1,0 +1,251 @@
+using System.Globalization;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Http;
+
+internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
+
+/// <summary>The value of one request field.</summary>
+/// <param name="Text">The string, the number's digits as sent, or "true" or "false".</param>
+/// <param name="Items">The elements of a list of objects.</param>
+/// <param name="Texts">The elements of a list of strings. An empty list is valid as either kind.</param>
+internal readonly record struct RequestField(
+    FieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
+
+/// <summary>The named fields of one request, from its JSON body or query string.</summary>
+/// <remarks>
+/// Only the first error is kept, and values that are read after it must not be used. If <see cref="Validate"/> returns
+/// null, every field was known, of the right type and in range.
+/// </remarks>
+/// <param name="untyped">
+/// Whether all values are text, as in a query string, so that digits are accepted as a number.
+/// </param>
+internal sealed class RequestFields(Dictionary<string, RequestField> fields, bool untyped)
+{
+    private RequestRefusal? _problem;
+    private string _groupNamedBy = "";
+
+    /// <summary>
+    /// The group that the request specifies through a session id or the "group" field, or null if the names in the
+    /// request determine it.
+    /// </summary>
+    public int? RequestedGroup { get; private set; }
+
+    /// <summary>
+    /// Returns the first error, an error for an unread field, or null if the request is valid. Call this after reading
+    /// all fields.
+    /// </summary>
+    public RequestRefusal? Validate()
+    {
+        if (_problem is null && fields.Keys.Order(StringComparer.Ordinal).FirstOrDefault() is { } unknown)
+            Refuse(ErrorCode.InvalidRequest, $"Unknown field \"{unknown}\".");
+        return _problem;
+    }
+
+    /// <summary>
+    /// Reads an id from a number or a string. Strings are accepted because not all JSON parsers preserve 64-bit
+    /// numbers.
+    /// </summary>
+    /// <returns>The id, or 0 if an optional field is missing.</returns>
+    public long Id(string name, bool required)
+    {
+        if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
+            return 0;
+        if (field.Kind is FieldKind.Text or FieldKind.Number && IsCount(field.Text, out long id))
+            return id;
+        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
+    }
+
+    /// <summary>Reads a session id, which also determines the group.</summary>
+    /// <param name="groups">The number of groups in the cluster.</param>
+    /// <returns>The id, or 0 if an optional field is missing.</returns>
+    public long Session(string name, bool required, int groups)
+    {
+        if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
+            return 0;
+        if (field.Kind is not (FieldKind.Text or FieldKind.Number) || SessionIdFormat.Parse(field.Text, groups) is not { } session)
+            return Refuse(ErrorCode.InvalidRequest, $"\"{name}\": {SessionIdFormat.Allowed(groups)}");
+        RequireGroup(session.Group, $"session {field.Text}");
+        return session.Id;
+    }
+
+    /// <summary>Reads the "group" field, for requests that have no name to determine the group.</summary>
+    public void ReadGroup(int groups)
+    {
+        if (NonNegativeNumber("group") is not { } group)
+            return;
+        if (group < groups)
+            RequireGroup((int)group, "\"group\"");
+        else
+            Refuse(ErrorCode.InvalidRequest, groups == 1 ? "\"group\" must be 0 because the cluster has only one group." : $"\"group\" must be from 0 to {groups - 1}.");
+    }
+
+    /// <summary>Assigns the request to a group, and rejects it if it already specifies another group.</summary>
+    /// <param name="by">The part of the request that specifies the group, for the error message.</param>
+    public void RequireGroup(int group, string by)
+    {
+        if (RequestedGroup is { } named && named != group)
+            Refuse(ErrorCode.SpansGroups, $"A request cannot span groups, but {_groupNamedBy} refers to group {named} and {by} refers to group {group}.");
+        (RequestedGroup, _groupNamedBy) = (group, by);
+    }
+
+    /// <summary>Reads a positive integer.</summary>
+    /// <returns>The number, or 0 if the field is missing.</returns>
+    public long PositiveNumber(string name, long max = long.MaxValue)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return 0;
+        if (IsNumber(field) && IsCount(field.Text, out long count) && count <= max)
+            return count;
+        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be an integer from 1 to {max}.");
+    }
+
+    public string? Text(string name)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return null;
+        if (field.Kind == FieldKind.Text)
+            return field.Text;
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
+        return null;
+    }
+
+    /// <summary>Reads and validates a string.</summary>
+    /// <param name="problemOf">Returns an error message, or null if the string is valid.</param>
+    public string Text(string name, Func<string?, string?> problemOf, ErrorCode code)
+    {
+        string text = Text(name) ?? "";
+        if (problemOf(text) is { } problem)
+            Refuse(code, $"\"{name}\": {problem}");
+        return text;
+    }
+
+    /// <summary>Reads an integer for which 0 is a meaningful value. Returns null if the field is missing.</summary>
+    public long? NonNegativeNumber(string name)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return null;
+        if (IsNumber(field) && (field.Text == "0" || IsCount(field.Text, out _)))
+            return long.Parse(field.Text, NumberStyles.None, CultureInfo.InvariantCulture);
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a non-negative integer.");
+        return null;
+    }
+
+    public bool? Flag(string name)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return null;
+        if (field.Text is "true" or "false" && (field.Kind == FieldKind.Flag || untyped))
+            return field.Text == "true";
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
+        return null;
+    }
+
+    /// <summary>Reads a list of objects.</summary>
+    /// <returns>The list, which is empty if the field is missing.</returns>
+    public IReadOnlyList<RequestFields> List(string name)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return [];
+        if (field.Items is { } items)
+            return items;
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of objects.");
+        return [];
+    }
+
+    /// <summary>Reads a list of strings.</summary>
+    /// <returns>The list, which is empty if the field is missing.</returns>
+    public IReadOnlyList<string> Texts(string name)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return [];
+        if (field.Texts is { } texts)
+            return texts;
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
+        return [];
+    }
+
+    /// <summary>Returns whether the field is present, without marking it as read.</summary>
+    public bool Has(string name) => fields.ContainsKey(name);
+
+    /// <summary>Reads the "kind" field of a grant.</summary>
+    /// <returns>The kind, or null if the field is missing.</returns>
+    public HoldingKind? Kind()
+    {
+        if (Text("kind") is not { } name)
+            return null;
+        HoldingKind? kind = HoldingJson.KindOf(name);
+        if (kind is null)
+            Refuse(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
+        return kind;
+    }
+
+    /// <summary>Reads a field that must have one of the given values.</summary>
+    /// <returns>The value, or the first choice if the field is missing.</returns>
+    public string Choice(string name, params ReadOnlySpan<string> choices)
+    {
+        if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
+            return choices[0];
+        if (field.Kind is FieldKind.Text or FieldKind.Flag && choices.Contains(field.Text))
+            return field.Text;
+        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
+        return choices[0];
+    }
+
+    /// <summary>Reads a possibly fractional number of seconds and rounds it up to whole microseconds.</summary>
+    /// <returns>The microseconds, or null if the field is missing.</returns>
+    public long? Microseconds(string name, ErrorCode code, TimeSpan min, TimeSpan max)
+    {
+        if (!Take(name, required: false, code, out RequestField field))
+            return null;
+        // NumberStyles.Float accepts "NaN" and "Infinity" from a query string, but both fail the range check.
+        if (IsNumber(field)
+            && double.TryParse(field.Text, NumberStyles.Float, CultureInfo.InvariantCulture, out double seconds)
+            && seconds >= min.TotalSeconds && seconds <= max.TotalSeconds)
+        {
+            return (long)Math.Ceiling(seconds * 1_000_000);
+        }
+
+        Refuse(code, $"\"{name}\" must be a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
+        return null;
+    }
+
+    /// <summary>Reads an ISO 8601 time. A time without an offset is UTC.</summary>
+    /// <returns>Unix milliseconds, or 0 if an optional field is missing.</returns>
+    public long UnixMilliseconds(string name, bool required = false)
+    {
+        if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
+            return 0;
+        bool isTime = DateTimeOffset.TryParseExact(
+            field.Text, "yyyy-MM-ddTHH:mm:ss.FFFFFFFK", CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time);
+        return isTime && field.Kind == FieldKind.Text && time > DateTimeOffset.UnixEpoch
+            ? time.ToUnixTimeMilliseconds()
+            : Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
+    }
+
+    /// <summary>
+    /// Consumes the field and returns true if its value is the string <paramref name="word"/>. Otherwise, the field
+    /// stays unread.
+    /// </summary>
+    public bool TryTakeWord(string name, string word) =>
+        fields.TryGetValue(name, out RequestField field) && field == new RequestField(FieldKind.Text, word) && fields.Remove(name);
+
+    public long Refuse(ErrorCode code, string message)
+    {
+        _problem ??= new RequestRefusal(code, message);
+        return 0;
+    }
+
+    private bool Take(string name, bool required, ErrorCode code, out RequestField field)
+    {
+        bool found = fields.Remove(name, out field);
+        if (!found && required)
+            Refuse(code, $"\"{name}\" is missing.");
+        return found;
+    }
+
+    private bool IsNumber(RequestField field) => field.Kind == FieldKind.Number || (untyped && field.Kind == FieldKind.Text);
+
+    private static bool IsCount(string text, out long count) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out count) && count > 0;
+}

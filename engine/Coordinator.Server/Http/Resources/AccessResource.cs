@@ -1,0 +1,153 @@
+using System.Text.Json.Nodes;
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/access (the access policy), /v1/access/me (the caller's identity) and /v1/access/quotas (quota usage).
+/// </summary>
+internal sealed class AccessResource(CheckedGateway gateway)
+{
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/access", (context, target, _) => GetAsync(context, target)),
+        new("PUT", "/v1/access", (context, target, _) => PutAsync(context, target)),
+        new("GET", "/v1/access/me", (context, _, _) => DescribeCallerAsync(context)),
+        new("GET", "/v1/access/quotas", (context, target, _) => ListQuotasAsync(context, target, isOwn: false)),
+        new("GET", "/v1/access/quotas/me", (context, target, _) => ListQuotasAsync(context, target, isOwn: true)),
+    ];
+
+    private async Task GetAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        fields.RequireGroup(0, "the access policy");
+        Query query = new() { GetAccessPolicy = new GetAccessPolicy() };
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.AccessPolicyJson, AccessPolicyJson.Of(answer.AccessPolicy));
+    }
+
+    /// <summary>
+    /// Writes the policy to all groups. The first group assigns the version, and the other groups store the same
+    /// policy.
+    /// </summary>
+    /// <remarks>
+    /// If a group has a later version, from a concurrent writer or a backup, the policy is sent to all groups again
+    /// with a higher version. All groups therefore converge. The request is safe to retry.
+    /// </remarks>
+    private async Task PutAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
+        // The field has the same name as in a GET response, so that a caller can edit the response and send it back.
+        long? expected = fields.NonNegativeNumber("version");
+        PutAccessPolicy put = new() { Policy = AccessPolicyJson.Read(fields) };
+        if (expected is { } version)
+            put.ExpectedVersion = version;
+        if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is { } refusal)
+        {
+            await Problems.WriteAsync(context, refusal);
+            return;
+        }
+        // An invalid policy skips this check, so that the group reports the validation error.
+        if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRefusalAsync(context) is { } notYet)
+        {
+            await Problems.WriteAsync(context, notYet.Error, notYet.Message);
+            return;
+        }
+        int group = 0, taken = 0;
+        while (group < gateway.Groups)
+        {
+            // After the first group has the policy, finish even if the caller disconnects. The quota is charged once
+            // for all groups.
+            CommandAnswer answer = await gateway.ExecuteAsync(
+                group, new Command { PutAccessPolicy = put.Clone() }, InterfaceServices.CallerOf(context),
+                taken == 0 ? context.RequestAborted : CancellationToken.None, isCounted: taken == 0);
+            if (answer.Result.Error == ErrorCode.ConditionFailed && !put.HasExpectedVersion)
+            {
+                put.Policy.Version = answer.Result.Version + 1;
+                group = 0;
+                continue;
+            }
+            if (answer.Result.Error != ErrorCode.Ok)
+            {
+                await (taken == 0
+                    ? Problems.WriteAsync(context, answer.Result.Error, answer.Message, answer.LeaderHint)
+                    : Problems.WriteAsync(context, ErrorCode.OutcomeUnknown, DescribeHalfDone(taken, group, answer)));
+                return;
+            }
+            put.Policy.Version = answer.Result.Version;
+            put.ClearExpectedVersion();
+            group++;
+            taken = Math.Max(taken, group);
+        }
+        await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(Version: put.Policy.Version));
+    }
+
+    private static string DescribeHalfDone(int taken, int group, CommandAnswer refusal)
+    {
+        string who = taken == 1 ? "group 0 has it" : $"groups 0 to {taken - 1} have it";
+        string why = refusal.Message.Length > 0 ? refusal.Message : ErrorText.Of(refusal.Result.Error);
+        return $"The policy was not applied to all groups: {who}, but group {group} responded: {why} Send the policy again, without \"version\" or with the current version from GET /v1/access.";
+    }
+
+    /// <summary>
+    /// Checks that every group's feature level supports quotas. A leader that runs an earlier version would silently
+    /// drop the policy's quotas. A group at the required level has no such member (rule 25).
+    /// </summary>
+    private async Task<ClusterAnswer?> FindQuotaRefusalAsync(HttpContext context)
+    {
+        for (int group = 0; group < gateway.Groups; group++)
+        {
+            ClusterAnswer answer = await gateway.AdministerAsync(
+                new ClusterRequest { Group = group, Describe = new DescribeGroup() }, InterfaceServices.CallerOf(context), context.RequestAborted);
+            if (answer.Error != ErrorCode.Ok)
+                return answer;
+            if (answer.Group.FeatureLevel is > 0 and < FeatureLevels.Quotas and var level)
+            {
+                return new ClusterAnswer
+                {
+                    Error = ErrorCode.MemberNotUpgraded,
+                    Message = $"Quotas require feature level {FeatureLevels.Quotas}, but group {group} is at level {level}. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
+                };
+            }
+        }
+        return null;
+    }
+
+    private async Task ListQuotasAsync(HttpContext context, RequestTarget target, bool isOwn)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        ListQuotas list = new() { Own = isOwn };
+        if (!isOwn)
+        {
+            list.Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax);
+            if (fields.Text("after") is { } after)
+                list.AfterIdentity = after;
+        }
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListQuotas = list }, fields) is not { } answer)
+            return;
+        await Answers.WriteAsync(context, ResponseJson.Default.QuotaPageJson, new(
+            answer.QuotasEnforced, answer.Quotas.Select(use => QuotaJson.Of(use, gateway.WatchesOf)), answer.More));
+    }
+
+    /// <summary>
+    /// Returns the caller's identity and permissions. The permissions come from the group and are omitted if the query
+    /// fails.
+    /// </summary>
+    private async Task DescribeCallerAsync(HttpContext context)
+    {
+        Caller caller = InterfaceServices.CallerOf(context);
+        Identity identity = caller.Identity;
+        QueryAnswer rights = await gateway.QueryAsync(
+            0, new Query { Serializable = true, CheckAccess = new CheckAccess() }, caller, context.RequestAborted);
+        AccessPolicy? policy = rights.Error == ErrorCode.Ok ? rights.AccessPolicy : null;
+        await Answers.WriteAsync(context, ResponseJson.Default.CallerJson, new(
+            identity.Name, identity.Groups, identity.Operator, policy?.Enabled,
+            policy is { Enabled: true } ? policy.Roles.SelectMany(role => role.Grants).Select(GrantJson.Of) : null));
+    }
+}
+
+internal sealed record QuotaPageJson(bool Enforced, IEnumerable<JsonObject> Quotas, bool More);
+
+internal sealed record CallerJson(string Identity, IEnumerable<string> Groups, bool Operator, bool? Enabled, IEnumerable<GrantJson>? Grants);

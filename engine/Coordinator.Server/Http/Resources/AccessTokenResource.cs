@@ -1,0 +1,86 @@
+using System.Globalization;
+using System.Text.Json.Serialization;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/access/tokens, which creates, lists and revokes access tokens. A token is returned only once, to its
+/// creator. The cluster stores only its hash.
+/// </summary>
+internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    private const string Path = "/v1/access/tokens";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", Path, (context, target, _) => ListAsync(context, target)),
+        new("POST", Path, (context, target, _) => CreateAsync(context, target)),
+        new("DELETE", $"{Path}/{{token}}", EndAsync),
+    ];
+
+    private async Task CreateAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        DateTimeOffset now = TimeProvider.System.GetUtcNow();
+        long? livesUs = fields.Microseconds("expiresInSeconds", ErrorCode.InvalidRequest, TimeSpan.FromSeconds(1), AccessRules.TokenLifeMax);
+        string token = AccessTokenCache.NewToken();
+        CreateAccessToken create = new()
+        {
+            Hash = AccessTokenCache.HashOf(token),
+            Identity = fields.Text("identity", text => string.IsNullOrEmpty(text) ? "A value is required." : ResourceName.LabelProblem(text), ErrorCode.InvalidRequest),
+            Groups = { fields.Texts("groups") },
+            CreatedUnixMs = now.ToUnixTimeMilliseconds(),
+            ExpiresUnixMs = livesUs is { } us ? now.AddMicroseconds(us).ToUnixTimeMilliseconds() : 0,
+            Note = fields.Text("note", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
+        };
+        fields.RequireGroup(0, "the access token request");
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateAccessToken = create }, fields) is not { Result: var result })
+            return;
+        await Answers.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
+            token, JsonFormat.Id(result.Token), create.Identity, ExpiryOf(create.ExpiresUnixMs)));
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        ListAccessTokens list = new()
+        {
+            AfterTokenId = fields.Id("after", required: false),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+        };
+        fields.RequireGroup(0, "the access token request");
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAccessTokens = list }, fields) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(answer.AccessTokens.Select(ToJson), answer.More));
+    }
+
+    private async Task EndAsync(HttpContext context, RequestTarget target, string[] parameters)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        if (!long.TryParse(parameters[0], NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
+            fields.Refuse(ErrorCode.InvalidRequest, "A token id must be a positive integer. GET /v1/access/tokens lists the ids.");
+        fields.RequireGroup(0, "the access token request");
+        Command command = new() { EndAccessToken = new EndAccessToken { TokenId = id } };
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
+            await Answers.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));
+    }
+
+    private static TokenJson ToJson(AccessTokenInfo token) => new(
+        JsonFormat.Id(token.TokenId), token.Identity, token.Groups, TimeOf(token.CreatedUnixMs), token.CreatedBy, ExpiryOf(token.ExpiresUnixMs), token.Note);
+
+    private static DateTimeOffset? ExpiryOf(long expiresUnixMs) => expiresUnixMs == 0 ? null : TimeOf(expiresUnixMs);
+
+    private static DateTimeOffset TimeOf(long unixMs) => DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(unixMs, AccessRules.UnixMsMax));
+}
+
+internal sealed record NewTokenJson(
+    string Token, string TokenId, string Identity, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? ExpiresAt);
+
+internal sealed record EndedTokenJson(string TokenId, bool Ended);
+
+internal sealed record TokenPageJson(IEnumerable<TokenJson> Tokens, bool More);
+
+internal sealed record TokenJson(
+    string TokenId, string Identity, IEnumerable<string> Groups, DateTimeOffset CreatedAt, string CreatedBy,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? ExpiresAt, string Note);

@@ -1,0 +1,68 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves <c>/v1/audit</c> (the changes recorded in the log) and <c>/v1/audit/refusals</c> (the requests that this silo
+/// rejected).
+/// </summary>
+internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refusals, EventStreams streams)
+{
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/audit", (context, target, _) => ListAsync(context, target)),
+        new("GET", "/v1/audit/refusals", (context, target, _) => ListRefusalsAsync(context, target)),
+    ];
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        string[] choices = EventStream.IsWanted(context.Request) ? ["true", "false"] : ["false", "true"];
+        if (fields.Choice("watch", choices) == "true")
+        {
+            await streams.ServeAsync(context, AuditEventFormatter.ReadWatch(context, fields), fields, new AuditEventFormatter());
+            return;
+        }
+        ListAudit list = new()
+        {
+            AfterNumber = fields.NonNegativeNumber("after") ?? 0,
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+            FromUnixMs = fields.UnixMilliseconds("from"),
+            ToUnixMs = fields.UnixMilliseconds("to"),
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            NewestFirst = fields.Choice("order", "oldest", "newest") == "newest",
+        };
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(answer.Audit.Select(AuditRecordJson.Of), answer.More));
+    }
+
+    /// <summary>
+    /// Lists this silo's rejections after the group has confirmed that the caller is allowed to read the audit log.
+    /// </summary>
+    private async Task ListRefusalsAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        fields.RequireGroup(0, "the permission check");
+        Query query = new() { CheckAccess = new CheckAccess { Permission = Permission.Administer } };
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is null)
+            return;
+        await Answers.WriteAsync(context, ResponseJson.Default.RefusalListJson, new(refusals.Latest().Select(refusal => new RefusalJson(
+            refusal.Caller, refusal.Address, refusal.What, refusal.Code.ToString(), refusal.Count, refusal.FirstAt, refusal.LastAt))));
+    }
+}
+
+internal sealed record AuditPageJson(IEnumerable<AuditRecordJson> Changes, bool More);
+
+internal sealed record AuditRecordJson(
+    long Number, long Index, DateTimeOffset? At, decimal AgoSeconds, string Caller, string Address, string SessionMetadata, string Action, string Name,
+    long OldVersion, long NewVersion, string Hash)
+{
+    public static AuditRecordJson Of(AuditRecord record) => new(
+        record.Number, record.EntryIndex, JsonFormat.Time(record.UnixMs), JsonFormat.SecondsAgo(record.UnixMs, record.AgoUs), record.Caller, record.Address,
+        record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span));
+}
+
+internal sealed record RefusalListJson(IEnumerable<RefusalJson> Refusals);
+
+internal sealed record RefusalJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);

@@ -1,0 +1,180 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Google.Protobuf;
+using Microsoft.Net.Http.Headers;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/config: list, watch, get, put, delete, compact and rollback. The path after /v1/config/ is the key, and
+/// the raw body is the value.
+/// </summary>
+internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams)
+{
+    private const string DefaultContentType = "application/octet-stream";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/config", (context, target, _) => ListAsync(context, target)),
+        new("GET", "/v1/config/{name}", HttpRoute.WithName(GetAsync)),
+        new("PUT", "/v1/config/{name}", HttpRoute.WithName(PutAsync)),
+        new("DELETE", "/v1/config/{name}", HttpRoute.WithName(DeleteAsync)),
+        // These actions have no key in the path, because they apply to all keys or to a prefix.
+        new("POST", "/v1/config/compact", (context, target, _) => CompactAsync(context, target)),
+        new("POST", "/v1/config/rollback", (context, target, _) => RollBackAsync(context, target)),
+    ];
+
+    private async Task CompactAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        command.CompactConfig = new CompactConfig { Revision = fields.PositiveNumber("revision") };
+        await ChangeAsync(context, target, fields, command);
+    }
+
+    private async Task RollBackAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        // Require an explicit empty prefix, so that omitting the field cannot roll back all keys by accident.
+        if (!fields.Has("prefix"))
+            fields.Refuse(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
+        command.RollBackConfig = new RollBackConfig
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+        };
+        if (await AtRevision.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
+            return;
+        command.RollBackConfig.Revision = revision;
+        await ChangeAsync(context, target, fields, command);
+    }
+
+    private async Task ChangeAsync(HttpContext context, RequestTarget target, RequestFields fields, Command command)
+    {
+        fields.ReadGroup(gateway.Groups);
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
+            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
+    }
+
+    private async Task PutAsync(HttpContext context, RequestTarget target, string key)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        Preconditions expected = Preconditions.Read(context.Request, fields);
+        bool bindSession = fields.Flag("bindSession") ?? false;
+        if ((fields.Validate() ?? ContentTypeProblem(context.Request)) is { } refusal)
+        {
+            await Problems.WriteAsync(context, refusal);
+            return;
+        }
+        if (await RequestBody.ReadAsync(context, Limits.ValueBytesMax) is not { } value)
+        {
+            await Problems.WriteAsync(
+                context, ErrorCode.ValueTooLarge, $"The value exceeds the limit of {Limits.ValueBytesMax} bytes.");
+            return;
+        }
+        command.PutConfig = new PutConfig
+        {
+            Key = key,
+            Value = UnsafeByteOperations.UnsafeWrap(value),
+            ContentType = context.Request.ContentType ?? DefaultContentType,
+            BindSession = bindSession,
+        };
+        if (expected.Version is { } version)
+            command.PutConfig.ExpectedVersion = version;
+        if (expected.ModifyRevision is { } revision)
+            command.PutConfig.ExpectedModifyRevision = revision;
+        if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
+            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision, result.Version));
+    }
+
+    private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        command.DeleteConfig = new DeleteConfig { Key = key };
+        Preconditions expected = Preconditions.Read(context.Request, fields);
+        if (expected.Version is { } version)
+            command.DeleteConfig.ExpectedVersion = version;
+        if (expected.ModifyRevision is { } revision)
+            command.DeleteConfig.ExpectedModifyRevision = revision;
+        if (fields.Validate() is { } refusal)
+            await Problems.WriteAsync(context, refusal);
+        else if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
+            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
+    }
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, string key)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        if (await AtRevision.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
+            return;
+        Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is not { } answer)
+            return;
+        ConfigEntry entry = answer.Entries[0];
+        Answers.SetHeader(context, "X-Coordinator-Version", entry.Version);
+        Answers.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
+        Answers.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
+        if (entry.ModifyUnixMs != 0)
+            context.Response.Headers["X-Coordinator-Modified-At"] = AtRevision.TextOf(entry.ModifyUnixMs);
+        if (gateway.IsSecret(key))
+            context.Response.Headers["X-Coordinator-Secret"] = "true";
+        if (entry.SessionId != 0)
+            context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(answer.Position).Format(entry.SessionId);
+        if (EntityTag.TryAnswerNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
+            return;
+        // The native client can store any text as the content type, including text that is not a valid header value.
+        context.Response.ContentType = IsMediaType(entry.ContentType) ? entry.ContentType : DefaultContentType;
+        await Answers.WriteBodyAsync(context, entry.Value.Memory);
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        if (fields.Choice("watch", "false", "true") == "true")
+        {
+            await streams.ServeAsync(context, ConfigEventFormatter.ReadWatch(context, fields, gateway.Groups, out ConfigEventFormatter events), fields, events);
+            return;
+        }
+        ListConfig list = new()
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            AfterKey = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+            KeysOnly = fields.Choice("values", "true", "false") == "false",
+            CountOnly = fields.Choice("count", "false", "true") == "true",
+        };
+        if (await AtRevision.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
+            return;
+        list.Revision = revision;
+        bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } answer
+            && !EntityTag.TryAnswerNotModified(context, EntityTag.OfListing(answer.Position.Revision)))
+        {
+            IEnumerable<ConfigEntryJson> entries = answer.Entries.Select(entry =>
+                new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
+            await Answers.WriteAsync(context, ResponseJson.Default.ConfigPageJson, list.CountOnly ? new(Count: answer.Count) : new(entries, answer.More));
+        }
+    }
+
+    private static RequestRefusal? ContentTypeProblem(HttpRequest request)
+    {
+        if (request.Headers.ContentEncoding.Count > 0)
+        {
+            return new RequestRefusal(
+                ErrorCode.UnsupportedContentType, "Content-Encoding is not supported. Send the value unencoded.");
+        }
+
+        if (request.ContentType is null || IsMediaType(request.ContentType))
+            return null;
+        return new RequestRefusal(ErrorCode.UnsupportedContentType,
+            $"\"{request.ContentType}\" is not a valid media type of at most {Limits.LabelBytesMax} ASCII characters.");
+    }
+
+    public static bool IsMediaType(string text) =>
+        text.Length <= Limits.LabelBytesMax && text.All(c => c is >= ' ' and <= '~')
+        && MediaTypeHeaderValue.TryParse(text, out _);
+}
+
+internal sealed record ConfigPageJson(IEnumerable<ConfigEntryJson>? Entries = null, bool? More = null, long? Count = null);

@@ -1,0 +1,44 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/forced-releases, which lists the grants that were forcibly released, with the caller and the reason,
+/// oldest first.
+/// </summary>
+internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
+{
+    public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/forced-releases", (context, target, _) => ListAsync(context, target))];
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        ListForcedReleases list = new()
+        {
+            AfterNumber = fields.NonNegativeNumber("after") ?? 0,
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+        };
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListForcedReleases = list }, fields) is { } answer)
+        {
+            await Answers.WriteAsync(context, ResponseJson.Default.ForcedReleasePageJson, new(
+                answer.ForcedReleases.Select(forced => ToJson(gateway.SessionsOf(answer.Position), forced)), answer.More));
+        }
+    }
+
+    private static ForcedReleaseJson ToJson(SessionIdFormat sessions, ForcedRelease forced) => new(
+        forced.Number, forced.EntryIndex, JsonFormat.Time(forced.UnixMs), JsonFormat.SecondsAgo(forced.UnixMs, forced.AgoUs),
+        HoldingJson.KindName(forced.Kind), forced.Name,
+        SessionId: forced.SessionId != 0 ? sessions.Format(forced.SessionId) : null,
+        SessionMetadata: forced.SessionId != 0 ? forced.SessionMetadata : null,
+        forced.Token,
+        Owner: forced.Kind == HoldingKind.Lease ? forced.Label : null,
+        Label: forced.Kind != HoldingKind.Lease ? forced.Label : null,
+        forced.Caller, forced.Reason);
+}
+
+internal sealed record ForcedReleasePageJson(IEnumerable<ForcedReleaseJson> ForcedReleases, bool More);
+
+internal sealed record ForcedReleaseJson(
+    long Number, long Index, DateTimeOffset? At, decimal AgoSeconds, string Kind, string Name, string? SessionId, string? SessionMetadata, long Token,
+    string? Owner, string? Label, string Caller, string Reason);

@@ -1,0 +1,176 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text.Json.Serialization;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Google.Protobuf;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/groups/{group}, which lists, adds and removes peers and transfers leadership, and /v1/confirm-upgrade,
+/// which applies to all groups.
+/// </summary>
+internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    private const string Peers = "/v1/groups/{group}/peers";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", Peers, WithGroup(DescribeAsync)),
+        new("POST", Peers, WithGroup(AddAsync)),
+        new("DELETE", $"{Peers}/{{peer}}", RemoveAsync),
+        new("POST", "/v1/groups/{group}/transfer-leadership", WithGroup(TransferAsync)),
+        new("POST", "/v1/groups/{group}/end-hold-back", WithGroup(EndHoldBackAsync)),
+        new("POST", "/v1/confirm-upgrade", (context, target, _) => ConfirmAsync(context, target)),
+    ];
+
+    private async Task DescribeAsync(HttpContext context, RequestTarget target, int group)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        ClusterRequest request = new() { Group = group, Describe = new DescribeGroup() };
+        if (await ExecuteAsync(context, fields, null, request) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupJson, ToJson(answer.Group));
+    }
+
+    private async Task AddAsync(HttpContext context, RequestTarget target, int group)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        GrowGroup grow = new()
+        {
+            Nonce = ReadNonce(fields),
+            Learner = fields.Flag("learner") ?? false,
+            Silo = fields.Text("silo") ?? "",
+            Replaces = fields.PositiveNumber("replaces"),
+        };
+        ClusterRequest request = new() { Group = group, AddPeer = grow };
+        if (await ExecuteAsync(context, fields, target, request) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: answer.PeerId, Role: RoleOf(answer)));
+    }
+
+    private async Task RemoveAsync(HttpContext context, RequestTarget target, string[] parameters)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        if (!IsNumber(parameters[0], out int group) || !IsId(parameters[1], out long peer))
+        {
+            await Problems.WriteAsync(
+                context, ErrorCode.InvalidRequest, "The group must be a non-negative integer, and the peer id must be a positive integer.");
+            return;
+        }
+        ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peer } };
+        if (await ExecuteAsync(context, fields, target, request) is not null)
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: peer, Removed: true));
+    }
+
+    private async Task TransferAsync(HttpContext context, RequestTarget target, int group)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        TransferLeadership transfer = new() { ToPeerId = fields.PositiveNumber("to") };
+        ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
+        if (await ExecuteAsync(context, fields, target, request) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Leader: answer.Group.LeaderPeerId, Term: answer.Group.Term));
+    }
+
+    private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        if (fields.Flag("formerHoldersStopped") != true)
+        {
+            fields.Refuse(ErrorCode.InvalidRequest,
+                "Processes that held locks before the restore may still be running. If all of them have stopped, send \"formerHoldersStopped\": true.");
+        }
+        fields.RequireGroup(group, "the path");
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { EndHoldBack = new EndHoldBack() }, fields) is null)
+            return;
+        await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
+    }
+
+    /// <summary>
+    /// Confirms the upgrade in each group in turn and stops at the first error. The request is safe to retry.
+    /// </summary>
+    private async Task ConfirmAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        ConfirmUpgrade confirm = new() { Level = (int)fields.PositiveNumber("level", int.MaxValue) };
+        int level = int.MaxValue;
+        for (int group = 0; group < gateway.Groups; group++)
+        {
+            ClusterRequest request = new() { Group = group, ConfirmUpgrade = confirm };
+            if (await ExecuteAsync(context, fields, target, request) is not { } answer)
+                return;
+            level = Math.Min(level, answer.Group.FeatureLevel);
+        }
+        await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
+    }
+
+    /// <summary>Validates and executes an administration request.</summary>
+    /// <param name="target">
+    /// The target, whose query must be empty, or null if <paramref name="fields"/> came from the query.
+    /// </param>
+    /// <returns>The response, or null if an error response has been written.</returns>
+    private async Task<ClusterAnswer?> ExecuteAsync(
+        HttpContext context, RequestFields fields, RequestTarget? target, ClusterRequest request)
+    {
+        RequestRefusal? surplus = target is null ? null : QueryString.Read(target.Query).Validate();
+        if ((surplus ?? fields.Validate()) is { } refusal)
+        {
+            await Problems.WriteAsync(context, refusal);
+            return null;
+        }
+        ClusterAnswer answer = await gateway.AdministerAsync(request, InterfaceServices.CallerOf(context), context.RequestAborted);
+        SetPosition(context, request.Group);
+        if (answer.Error == ErrorCode.Ok)
+            return answer;
+        await Problems.WriteAsync(context, answer.Error, answer.Message);
+        return null;
+    }
+
+    private void SetPosition(HttpContext context, int group)
+    {
+        if (group < gateway.Groups)
+            Answers.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
+    }
+
+    private static GroupJson ToJson(GroupDescription group) => new(
+        group.Group, JsonFormat.OmitZero(group.LeaderPeerId), group.Term, group.CommitIndex, group.Revision, group.Sessions, group.FeatureLevel,
+        group.Voters, group.VotersCaughtUp, group.FailuresTolerated, JsonFormat.Time(group.HeldBackUntilMs),
+        group.Peers.Select(peer =>
+            new PeerJson(peer.PeerId, peer.Role, peer.State, peer.Silo, peer.AppliedIndex, peer.LastIndex, JsonFormat.OmitEmpty(peer.Detail))));
+
+    /// <summary>
+    /// Returns the peer's current role. A retried request may find that the learner has been promoted.
+    /// </summary>
+    private static string RoleOf(ClusterAnswer answer) =>
+        answer.Group?.Peers.FirstOrDefault(peer => peer.PeerId == answer.PeerId)?.Role ?? "learner";
+
+    private static ByteString ReadNonce(RequestFields fields)
+    {
+        if (fields.Text("nonce") is not { } text)
+            return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(CommandRules.NonceBytes));
+        if (Guid.TryParse(text, out Guid nonce))
+            return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
+        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+        return ByteString.Empty;
+    }
+
+    private static RouteHandler WithGroup(Func<HttpContext, RequestTarget, int, Task> next) => (context, target, parameters) =>
+        IsNumber(parameters[0], out int group)
+            ? next(context, target, group)
+            : Problems.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
+
+    private static bool IsNumber(string text, out int number) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number);
+
+    private static bool IsId(string text, out long id) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out id) && id > 0;
+}
+
+internal sealed record GroupJson(
+    int Group, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? Leader, long Term, long CommitIndex, long Revision, int Sessions,
+    int FeatureLevel, int Voters, int VotersCaughtUp, int FailuresTolerated, DateTimeOffset? GrantsHeldBackUntil, IEnumerable<PeerJson> Peers);
+
+internal sealed record PeerJson(long Peer, string Role, string State, string Silo, long AppliedIndex, long LastIndex, string? Detail);
+
+internal sealed record GroupResultJson(
+    long? Peer = null, string? Role = null, bool? Removed = null, long? Leader = null, long? Term = null, long? Group = null, bool? Grants = null,
+    long? Level = null);

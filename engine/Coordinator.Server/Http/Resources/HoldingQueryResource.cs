@@ -1,0 +1,63 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves the GET routes for one kind of grant: a single resource by name, a page of resources and, for elections, a
+/// stream of leaders.
+/// </summary>
+/// <param name="streams">The event streams for elections, or null for other kinds.</param>
+internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind kind, EventStreams? streams = null)
+{
+    private readonly string _plural = kind switch
+    {
+        HoldingKind.Lock => "locks",
+        HoldingKind.Semaphore => "semaphores",
+        HoldingKind.Election => "elections",
+        _ => "leases",
+    };
+
+    public string Path => $"/v1/{_plural}";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", Path, (context, target, _) => ListAsync(context, target)),
+        new("GET", $"{Path}/{HttpRoute.NameParameter}", HttpRoute.WithName(GetAsync)),
+    ];
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        if (streams is not null && fields.Choice("observe", "false", "true") == "true")
+        {
+            await streams.ServeAsync(context, LeaderEventFormatter.ReadWatch(context, fields, name), fields, new LeaderEventFormatter(name, gateway.Groups));
+            return;
+        }
+        Query query = new() { GetLock = new GetLock { Kind = kind, Name = name } };
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(answer.Position), answer.Locks[0]));
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        ListLocks list = new()
+        {
+            Kind = kind,
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            AfterName = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+        };
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListLocks = list }, fields) is { } answer)
+        {
+            IEnumerable<HoldingJson> items = answer.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(answer.Position), info));
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingPageJson, new(
+                Locks: kind == HoldingKind.Lock ? items : null, Semaphores: kind == HoldingKind.Semaphore ? items : null,
+                Elections: kind == HoldingKind.Election ? items : null, Leases: kind == HoldingKind.Lease ? items : null, answer.More));
+        }
+    }
+}
+
+internal sealed record HoldingPageJson(
+    IEnumerable<HoldingJson>? Locks, IEnumerable<HoldingJson>? Semaphores, IEnumerable<HoldingJson>? Elections, IEnumerable<HoldingJson>? Leases, bool More);

@@ -1,0 +1,78 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Serves the operator routes for scheduled jobs: list, get, pause, resume, run now and remove.</summary>
+internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    public const string Path = "/v1/jobs";
+
+    private const string One = $"{Path}/{HttpRoute.NameParameter}";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", Path, (context, target, _) => ListAsync(context, target)),
+        new("GET", One, HttpRoute.WithName(GetAsync)),
+        new("DELETE", One, HttpRoute.WithName(RemoveAsync)),
+        ToRoute("pause", JobChange.Pause),
+        ToRoute("resume", JobChange.Resume),
+        ToRoute("run-now", JobChange.RunNow),
+        .. new JobRunResource(gateway, options).Routes,
+    ];
+
+    private HttpRoute ToRoute(string verb, JobChange change) => new(
+        "POST", $"{One}/{verb}", HttpRoute.WithName(async (context, target, name) =>
+        {
+            RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+            Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+            command.ChangeJob = new ChangeJob { Name = name, Change = change };
+            if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
+                await WriteDoneAsync(context, name, change);
+        }));
+
+    private async Task RemoveAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Remove } };
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
+            await WriteDoneAsync(context, name, JobChange.Remove);
+    }
+
+    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => Answers.WriteAsync(
+        context, ResponseJson.Default.JobResultJson, change switch
+        {
+            JobChange.Pause => new(name, Paused: true),
+            JobChange.Resume => new(name, Resumed: true),
+            JobChange.RunNow => new(name, Requested: true),
+            _ => new(name, Removed: true),
+        });
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = RunsOf(fields, byDefault: int.MaxValue) } };
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.JobJson, JobJson.Of(answer.Jobs[0]));
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        ListJobs list = new()
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            AfterName = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+            Abandoned = fields.Flag("abandoned") ?? false,
+            Runs = RunsOf(fields, byDefault: 1),
+        };
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } answer)
+            await Answers.WriteAsync(context, ResponseJson.Default.JobPageJson, new(answer.Jobs.Select(JobJson.Of), answer.More));
+    }
+
+    /// <summary>Reads the number of past runs to return for each job.</summary>
+    private static int RunsOf(RequestFields fields, int byDefault) => (int)Math.Min(fields.NonNegativeNumber("runs") ?? byDefault, int.MaxValue);
+}
+
+internal sealed record JobPageJson(IEnumerable<JobJson> Jobs, bool More);

@@ -1,0 +1,70 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Google.Protobuf;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Serves /v1/leases: list, get, acquire, renew and release. Leases need no session.</summary>
+internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    private readonly HoldingQueryResource _pages = new(gateway, HoldingKind.Lease);
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        .. _pages.Routes, ToRoute("acquire", ReadAcquire), ToRoute("renew", ReadRenew), ToRoute("release", ReadRelease),
+        .. new OperatorReleaseResource(gateway, options, HoldingKind.Lease, _pages.Path).Routes,
+    ];
+
+    private HttpRoute ToRoute(string verb, Func<RequestFields, string, Command> read) => new(
+        "POST",
+        $"{_pages.Path}/{HttpRoute.NameParameter}/{verb}",
+        HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, read)));
+
+    private async Task ExecuteAsync(HttpContext context, RequestTarget target, string name, Func<RequestFields, string, Command> read)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        Command command = read(fields, name);
+        if (command.AcquireLease is { TraceId: "" } acquire)
+            acquire.TraceId = TraceParent.TraceIdOf(context.Request);
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
+        {
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
+                ? new(name, LeaseId: JsonFormat.Id(result.Token), Released: true)
+                : new(name, LeaseId: JsonFormat.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonFormat.Seconds(result.TtlUs)));
+        }
+    }
+
+    private static Command ReadRenew(RequestFields fields, string name) => new()
+    {
+        RenewLease = new RenewLease { Name = name, LeaseId = fields.Id("leaseId", required: true) },
+    };
+
+    private static Command ReadRelease(RequestFields fields, string name) => new()
+    {
+        ReleaseLease = new ReleaseLease { Name = name, LeaseId = fields.Id("leaseId", required: true) },
+    };
+
+    private static Command ReadAcquire(RequestFields fields, string name)
+    {
+        long? ttlUs = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
+        if (ttlUs is null)
+            fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
+        var acquire = new AcquireLease
+        {
+            Name = name,
+            Owner = fields.Text("owner", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
+            TtlUs = ttlUs ?? 0,
+            TraceId = fields.Text("traceId", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
+            LockDelayUs =
+                fields.Microseconds("lockDelaySeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.LockDelayMax) ?? 0,
+        };
+        if (fields.Text("nonce") is { } nonce)
+        {
+            if (Guid.TryParse(nonce, out Guid known))
+                acquire.Nonce = ByteString.CopyFrom(known.ToByteArray(bigEndian: true));
+            else
+                fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+        }
+        return new Command { AcquireLease = acquire };
+    }
+}

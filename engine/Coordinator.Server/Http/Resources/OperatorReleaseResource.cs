@@ -1,0 +1,40 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves force-release, which revokes a grant, and request-release, which asks its holder to release it, for one kind
+/// of grant.
+/// </summary>
+internal sealed class OperatorReleaseResource(
+    CheckedGateway gateway, HttpInterfaceOptions options, HoldingKind kind, string path)
+{
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        ToRoute("force-release", (command, name, token, reason) => command.ForceRelease =
+            new ForceRelease { Kind = kind, Name = name, Token = token, Reason = reason }),
+        ToRoute("request-release", (command, name, token, reason) => command.RequestRelease =
+            new RequestRelease { Kind = kind, Name = name, Token = token, Reason = reason }),
+    ];
+
+    private HttpRoute ToRoute(string verb, Action<Command, string, long, string> fill) => new(
+        "POST",
+        $"{path}/{HttpRoute.NameParameter}/{verb}",
+        HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, fill)));
+
+    private async Task ExecuteAsync(
+        HttpContext context, RequestTarget target, string name, Action<Command, string, long, string> fill)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        long token = fields.PositiveNumber("token");
+        fill(command, name, token, fields.Text("reason", ResourceName.LabelProblem, ErrorCode.InvalidRequest));
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
+        {
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, command.ForceRelease is not null
+                ? new(name, Released: true)
+                : new(name, Requested: true));
+        }
+    }
+}

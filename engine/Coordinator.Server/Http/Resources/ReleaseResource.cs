@@ -1,0 +1,155 @@
+using System.Globalization;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Coordinator.Client;
+using Coordinator.Client.Releases;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Releases;
+using ConfigEntry = Coordinator.Client.ConfigEntry;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Serves the routes for settings rollouts and for the application instances that use them.</summary>
+internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    public const string Path = "/v1/releases";
+
+    private static readonly TimeSpan CheckMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CheckMax = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan CheckByDefault = TimeSpan.FromSeconds(20);
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", Path, (context, target, _) => ListAsync(context, target)),
+        new("POST", Path, (context, target, _) => ReleaseAsync(context, target)),
+        new("POST", $"{Path}/publish", (context, target, _) => ChangeAsync(
+            context, target, async (flow, prefix, id) => (await flow.PublishAsync(prefix, id, context.RequestAborted), null))),
+        new("POST", $"{Path}/drop", (context, target, _) => ChangeAsync(
+            context, target, async (flow, prefix, id) => await flow.DropAsync(prefix, id, reason: null, isPublishedToo: true, context.RequestAborted))),
+        new("GET", "/v1/instances", (context, target, _) => FindInstancesAsync(context, target)),
+    ];
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        string prefix = PrefixIn(fields);
+        await AnswerAsync(context, fields, ResponseJson.Default.ReleaseListJson, async () =>
+            new((await FlowFor(context).ListAsync(prefix, context.RequestAborted)).Select(release => ToJson(release))));
+    }
+
+    private async Task ReleaseAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
+        string prefix = PrefixIn(fields);
+        string first = fields.Text("first", ResourceName.LabelProblem, ErrorCode.InvalidRequest);
+        bool isUnchecked = fields.Flag("unchecked") ?? false;
+        TimeSpan patience = fields.Microseconds("checkSeconds", ErrorCode.InvalidRequest, CheckMin, CheckMax) is { } time
+            ? TimeSpan.FromMicroseconds(time)
+            : CheckByDefault;
+        List<ConfigOperation> changes = TransactionJson.ReadOperations(fields, "changes");
+        if (changes.Find(change => change is not ({ Put.BindSession: false } or { Delete: not null })) is not null)
+            fields.Refuse(ErrorCode.InvalidRequest, "Each change must be a put or a delete, and a put cannot be bound to a session.");
+        foreach (string key in changes.Select(KeyOf))
+        {
+            if (ResourceName.Problem(key) is { } problem)
+                fields.Refuse(ErrorCode.InvalidName, $"\"{key}\": {problem}");
+            else if (!key.StartsWith(prefix, StringComparison.Ordinal))
+                fields.Refuse(ErrorCode.InvalidName, $"\"{key}\" does not begin with \"{prefix}\".");
+        }
+        if (changes.Select(KeyOf).Distinct().Count() != changes.Count)
+            fields.Refuse(ErrorCode.DuplicateKey, "\"changes\" contains the same key more than once.");
+        await AnswerAsync(context, target, fields, async () =>
+        {
+            GatewayReleaseStore store = new(gateway, InterfaceServices.CallerOf(context));
+            List<StoredChange> stored = [];
+            foreach (ConfigOperation change in changes)
+            {
+                ConfigEntry? present = await store.GetAsync(KeyOf(change), context.RequestAborted);
+                stored.Add(StoredChange.Of(KeyOf(change), present, change.Put is { } put ? StoredValue.Of(put.ContentType, put.Value.Span) : null));
+            }
+            StoredRelease release = await new ReleaseFlow(store, InterfaceServices.TimeOf(context))
+                .BeginAsync(prefix, stored, first.Length > 0 ? first : null, isUnchecked ? null : patience, context.RequestAborted);
+            return ToJson(release);
+        });
+    }
+
+    private async Task ChangeAsync(
+        HttpContext context, RequestTarget target, Func<ReleaseFlow, string, string?, Task<(StoredRelease Release, IReadOnlyList<string>? Kept)>> change)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        string prefix = PrefixIn(fields);
+        string? id = fields.Text("id");
+        await AnswerAsync(context, target, fields, async () =>
+        {
+            (StoredRelease release, IReadOnlyList<string>? kept) = await change(FlowFor(context), prefix, id);
+            return ToJson(release, kept);
+        });
+    }
+
+    private async Task FindInstancesAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        string prefix = PrefixIn(fields);
+        await AnswerAsync(context, fields, ResponseJson.Default.InstanceListJson, async () =>
+        {
+            InstanceReports reports = await new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context))
+                .FindInstancesAsync(new FindInstances { Prefix = prefix }, context.RequestAborted);
+            return new(reports.Summaries.Select(ToJson));
+        });
+    }
+
+    private static string PrefixIn(RequestFields fields) => fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName);
+
+    private static string KeyOf(ConfigOperation change) => change.Put?.Key ?? change.Delete?.Key ?? "";
+
+    private ReleaseFlow FlowFor(HttpContext context) =>
+        new(new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context)), InterfaceServices.TimeOf(context));
+
+    /// <summary>Handles a request whose fields are in the body. The query string must be empty.</summary>
+    private static Task AnswerAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
+        QueryString.Read(target.Query).Validate() is { } refusal
+            ? Problems.WriteAsync(context, refusal)
+            : AnswerAsync(context, fields, ResponseJson.Default.ReleaseJson, ask);
+
+    private static async Task AnswerAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
+    {
+        if (fields.Validate() is { } refusal)
+        {
+            await Problems.WriteAsync(context, refusal);
+            return;
+        }
+        T answer;
+        try
+        {
+            answer = await ask();
+        }
+        catch (CoordinatorException e)
+        {
+            await Problems.WriteAsync(context, e.Code, e.Message);
+            return;
+        }
+        await Answers.WriteAsync(context, type, answer);
+    }
+
+    private static ReleaseJson ToJson(StoredRelease release, IReadOnlyList<string>? kept = null) => new(
+        release.Id, release.Prefix, release.State.ToString().ToLowerInvariant(), release.First, release.By,
+        release.At.UtcDateTime.ToString("O", CultureInfo.InvariantCulture), release.Reason, release.Changes.Select(change => change.Key), kept);
+
+    private static InstanceJson ToJson(InstanceSummary same) => new(
+        same.Count, same.Names, same.Prefix, same.Labels, same.Revision,
+        same.Releases.Select(release => new InstanceReleaseJson(release.Id, release.OnTrial, JsonFormat.OmitEmpty(release.Problem))));
+}
+
+internal sealed record ReleaseListJson(IEnumerable<ReleaseJson> Releases);
+
+internal sealed record ReleaseJson(
+    string Id, string Prefix, string State, string? First, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? By, string At,
+    string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept);
+
+internal sealed record InstanceListJson(IEnumerable<InstanceJson> Instances);
+
+internal sealed record InstanceJson(
+    int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceReleaseJson> Releases);
+
+internal sealed record InstanceReleaseJson(string Id, bool OnTrial, string? Problem);

@@ -1,0 +1,109 @@
+using System.Diagnostics;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/holdings and /v1/keys, which search grants of all kinds and configuration keys by part of a name. A
+/// response is returned quickly regardless of the amount of data, with a cursor to continue from.
+/// </summary>
+internal sealed class SearchResource(CheckedGateway gateway)
+{
+    /// <summary>The time after which a search returns its partial results and a cursor to continue from.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/holdings", (context, target, _) => FindHoldingsAsync(context, target)),
+        new("GET", "/v1/keys", (context, target, _) => FindKeysAsync(context, target)),
+    ];
+
+    private async Task FindHoldingsAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        FindHoldings find = new()
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Text = fields.Text("text", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
+            WaitedFor = fields.Flag("waited") ?? false,
+        };
+        if (fields.Kind() is { } kind)
+            find.Kind = kind;
+        await SearchAsync(context, fields, find.Prefix, (from, limit) =>
+        {
+            (find.AfterName, find.AfterKind, find.Limit) = (from.Name, from.Kind, limit);
+            return new Query { FindHoldings = find };
+        }, answer => answer.Locks.Count, answers => new(Holdings: answers.SelectMany(
+            answer => answer.Locks, (answer, info) => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
+    }
+
+    private async Task FindKeysAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        FindKeys find = new()
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Text = fields.Text("text", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
+            Folders = fields.Flag("folders") ?? false,
+        };
+        await SearchAsync(context, fields, find.Prefix, (from, limit) =>
+        {
+            (find.AfterKey, find.Limit) = (from.Name, limit);
+            return new Query { FindKeys = find };
+        }, answer => answer.Entries.Count, answers => new(Keys: answers.SelectMany(
+            answer => answer.Entries,
+            (answer, entry) => new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
+    }
+
+    /// <summary>
+    /// Queries the groups in order, or only the requested group, until the page is full or the time limit is reached.
+    /// </summary>
+    private async Task SearchAsync(
+        HttpContext context, RequestFields fields, string prefix, Func<SearchCursor, int, Query> ask,
+        Func<QueryAnswer, int> count, Func<List<QueryAnswer>, SearchPageJson> toJson)
+    {
+        int left = (int)fields.PositiveNumber("limit", Limits.PageItemsMax);
+        left = left == 0 ? Limits.PageItemsMax : left;
+        bool isSerializable = fields.Choice("consistency", "linearizable", "serializable") == "serializable";
+        long seenIndex = HttpQueries.SeenIndex(context, fields);
+        SearchCursor from = SearchCursor.Read(fields, gateway.Groups);
+        fields.ReadGroup(gateway.Groups);
+        if (fields.Validate() is { } refusal)
+        {
+            await Problems.WriteAsync(context, refusal);
+            return;
+        }
+
+        // The first segment of a name determines its group, so a prefix that contains the whole segment needs only that
+        // group.
+        int? only = fields.RequestedGroup ?? GroupOfName.OfPrefix(prefix, gateway.Groups);
+        SearchCursor? next = only is { } one && from.Group != one ? new SearchCursor(one, default, "") : from;
+        List<QueryAnswer> answers = [];
+        long began = Stopwatch.GetTimestamp();
+        do
+        {
+            Query query = ask(next.Value, left);
+            (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
+            QueryAnswer answer = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+            if (answers.Count == 0 && only is not null)
+                Answers.SetPositionHeaders(context, answer.Position);
+            if (answer.Error != ErrorCode.Ok)
+            {
+                await Problems.WriteAsync(context, answer.Error, answer.Message, answer.LeaderHint);
+                return;
+            }
+            answers.Add(answer);
+            left -= count(answer);
+            next = answer.More ? new SearchCursor(next.Value.Group, answer.LastKind, answer.LastName)
+                : only is null && next.Value.Group + 1 < gateway.Groups ? new SearchCursor(next.Value.Group + 1, default, "")
+                : null;
+        }
+        while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < Patience);
+
+        await Answers.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(answers) with { More = next is not null, Next = next?.ToString() });
+    }
+}
+
+internal sealed record SearchPageJson(
+    IEnumerable<HoldingJson>? Holdings = null, IEnumerable<ConfigEntryJson>? Keys = null, bool More = false, string? Next = null);

@@ -1,0 +1,21 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Serves set-limit, which changes the limit of a semaphore that is in use.</summary>
+internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)
+{
+    public IReadOnlyList<HttpRoute> Routes =>
+        [new("POST", $"{path}/{HttpRoute.NameParameter}/set-limit", HttpRoute.WithName(ExecuteAsync))];
+
+    private async Task ExecuteAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        int limit = (int)fields.PositiveNumber("limit", Limits.PermitsMax);
+        command.SetSemaphoreLimit = new SetSemaphoreLimit { Name = name, Limit = limit };
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
+            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, new(name, Limit: limit));
+    }
+}

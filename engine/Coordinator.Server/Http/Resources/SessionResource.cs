@@ -1,0 +1,169 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Security.Cryptography;
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Google.Protobuf;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Serves /v1/sessions: create, list, get, keep-alive and close.</summary>
+internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/sessions", (context, target, _) => ListAsync(context, target)),
+        new("POST", "/v1/sessions", (context, target, _) => CreateAsync(context, target)),
+        new("GET", "/v1/sessions/{id}", WithId(GetAsync)),
+        new("DELETE", "/v1/sessions/{id}", WithId(EndAsync)),
+        new("POST", "/v1/sessions/{id}/keepalive", WithId(KeepAliveAsync)),
+    ];
+
+    private async Task CreateAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        long? ttl = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
+        if (ttl is null)
+            fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
+        // A session belongs to one group and can use only that group's names. All names of a namespace are in the same
+        // group.
+        string place = fields.Text("namespace", text => text is "" ? null : NamespaceProblem(text!), ErrorCode.InvalidName);
+        if (place.Length == 0 && gateway.Groups > 1)
+        {
+            fields.Refuse(ErrorCode.InvalidRequest, "\"namespace\" is required because this cluster has several groups. Set it to the part before the first '/' of the names that the session will use.");
+        }
+        else if (place.Length > 0 && NamespaceProblem(place) is null)
+        {
+            fields.RequireGroup(GroupOfName.Of(place, gateway.Groups), "the namespace");
+        }
+        CreateSession create = new()
+        {
+            TtlUs = ttl ?? 0,
+            Metadata = fields.Text("metadata", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
+            Nonce = ReadNonce(fields),
+        };
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateSession = create }, fields) is { Result: var result })
+        {
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(result.SessionId), JsonFormat.Seconds(result.TtlUs)));
+        }
+    }
+
+    private async Task EndAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
+    {
+        if (await ReadNoFieldsAsync(context, target, session) is not { } fields)
+            return;
+        Command command = new() { SessionId = session.Id, EndSession = new EndSession() };
+        if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is not null)
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
+    }
+
+    private async Task KeepAliveAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
+    {
+        if (await ReadNoFieldsAsync(context, target, session) is not { } fields)
+            return;
+        KeepAliveAnswer answer = await gateway.KeepAliveAsync(
+            session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
+        // Keep-alives are batched, and their responses carry no position. The group's current position is at least as
+        // recent.
+        Answers.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
+        if (answer.Error != ErrorCode.Ok)
+        {
+            await Problems.WriteAsync(context, answer.Error, ErrorText.Of(answer.Error));
+        }
+        else
+        {
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(answer.TtlUs)));
+        }
+    }
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        fields.RequireGroup(session.Group, "the session");
+        Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
+        {
+            await Answers.WriteAsync(
+                context, ResponseJson.Default.SessionJson, SessionJson.WithHoldings(gateway.SessionsOf(answer.Position), answer.Sessions[0]));
+        }
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        string text = fields.Text("text", ResourceName.LabelProblem, ErrorCode.InvalidRequest);
+        int limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax);
+        ListSessions list = new()
+        {
+            AfterSessionId = fields.Session("after", required: false, gateway.Groups),
+            Limit = text.Length == 0 ? limit : 0,
+        };
+        limit = limit == 0 ? Limits.PageItemsMax : limit;
+        List<SessionInfo> found = [];
+        long began = Stopwatch.GetTimestamp();
+        QueryAnswer? answer;
+        do
+        {
+            answer = await HttpQueries.ExecuteAsync(context, gateway, new Query { ListSessions = list }, fields);
+            if (answer is null)
+                return;
+            foreach (SessionInfo session in answer.Sessions)
+            {
+                if (found.Count == limit)
+                {
+                    answer.More = true;
+                    break;
+                }
+                if (text.Length == 0 || IsAbout(session, text))
+                    found.Add(session);
+                list.AfterSessionId = session.SessionId;
+            }
+        }
+        while (answer.More && text.Length > 0 && found.Count < limit && Stopwatch.GetElapsedTime(began) < SearchResource.Patience);
+        SessionIdFormat sessions = gateway.SessionsOf(answer.Position);
+        await Answers.WriteAsync(context, ResponseJson.Default.SessionPageJson, new(
+            found.Select(session => SessionJson.Of(sessions, session)), answer.More,
+            Next: answer.More && text.Length > 0 ? sessions.Format(list.AfterSessionId) : null));
+    }
+
+    private static bool IsAbout(SessionInfo session, string text) =>
+        session.Locks.Append(session.Metadata).Append(session.Caller).Append(session.SessionId.ToString(CultureInfo.InvariantCulture))
+            .Any(words => words.Contains(text, StringComparison.OrdinalIgnoreCase));
+
+    /// <summary>Validates a request that takes no fields. Any field that is sent is rejected, not ignored.</summary>
+    /// <returns>Fields that specify the session's group, or null if an error response has been written.</returns>
+    private async Task<RequestFields?> ReadNoFieldsAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
+    {
+        RequestFields body = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        body.RequireGroup(session.Group, "the session");
+        if ((QueryString.Read(target.Query).Validate() ?? body.Validate()) is not { } refusal)
+            return body;
+        await Problems.WriteAsync(context, refusal);
+        return null;
+    }
+
+    private RouteHandler WithId(Func<HttpContext, RequestTarget, (int Group, long Id), Task> next) => WithId(gateway, next);
+
+    public static RouteHandler WithId(
+        CheckedGateway gateway, Func<HttpContext, RequestTarget, (int Group, long Id), Task> next) => (context, target, parameter) =>
+        SessionIdFormat.Parse(parameter[0], gateway.Groups) is { } session
+            ? next(context, target, session)
+            : Problems.WriteAsync(context, ErrorCode.InvalidRequest, SessionIdFormat.Allowed(gateway.Groups));
+
+    private static ByteString ReadNonce(RequestFields fields)
+    {
+        if (fields.Text("nonce") is not { } text)
+            return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(16));
+        if (Guid.TryParse(text, out Guid nonce))
+            return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
+        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+        return ByteString.Empty;
+    }
+
+    private static string? NamespaceProblem(string text) =>
+        text.Contains('/', StringComparison.Ordinal) ? "A namespace cannot contain '/'." : ResourceName.Problem(text);
+}
+
+internal sealed record SessionPageJson(IEnumerable<SessionJson> Sessions, bool More, string? Next);

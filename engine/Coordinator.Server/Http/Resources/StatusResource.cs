@@ -1,0 +1,80 @@
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Hosting;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>Serves /v1/status, /health/live, /health/started and /health/ready.</summary>
+internal sealed class StatusResource(CheckedGateway gateway)
+{
+    private volatile bool _hasBeenReady;
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/status", (context, _, _) => StatusAsync(context)),
+        new("GET", "/health/live", (context, _, _) => LiveAsync(context)),
+        new("GET", "/health/started", (context, _, _) => StartedAsync(context)),
+        new("GET", "/health/ready", (context, _, _) => ReadyAsync(context)),
+    ];
+
+    /// <summary>
+    /// Returns whether the request is a health check. Probes have no token and may not know the host name, and they
+    /// learn only whether the silo is serving.
+    /// </summary>
+    public static bool IsHealth(HttpContext context) => RequestTarget.Of(context).Segments is ["health", "live" or "started" or "ready"];
+
+    private bool IsReady => gateway.Gateways.All(group => group.IsReady);
+
+    private Task StatusAsync(HttpContext context) =>
+        Answers.WriteAsync(context, ResponseJson.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
+
+    /// <summary>Handles the liveness check, which only shows that the process responds.</summary>
+    public static Task LiveAsync(HttpContext context) =>
+        Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
+
+    /// <summary>
+    /// Handles the startup check. It behaves like the readiness check until the silo is first ready, and always
+    /// succeeds afterward.
+    /// </summary>
+    private Task StartedAsync(HttpContext context)
+    {
+        _hasBeenReady = _hasBeenReady || (IsReady && gateway.Gateways.All(group => group.HasTakenPart()));
+        return _hasBeenReady ? Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("started")) : ReadyAsync(context);
+    }
+
+    private Task ReadyAsync(HttpContext context)
+    {
+        GroupStatus[] groups = GetStatus(context);
+        if (IsReady && !gateway.Gateways.All(group => group.HasTakenPart()))
+        {
+            return Problems.WriteAsync(
+                context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.", StatusCodes.Status503ServiceUnavailable);
+        }
+        return IsReady
+            ? Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
+            : Problems.WriteAsync(context, ErrorCode.NoQuorum, WhyNotReady());
+    }
+
+    private string WhyNotReady()
+    {
+        int missing = gateway.Gateways.Count(group => !group.IsReady);
+        return gateway.Groups == 1
+            ? "There is no leader with a quorum and a responsive database. See /v1/status for the state of each peer."
+            : $"{missing} of {gateway.Groups} groups have no leader with a quorum and a responsive database. See /v1/status for the state of each peer.";
+    }
+
+    /// <summary>
+    /// Returns the status of all groups. Sets the position headers only if there is a single group, because a position
+    /// belongs to one group.
+    /// </summary>
+    private GroupStatus[] GetStatus(HttpContext context)
+    {
+        GroupStatus[] groups = [.. gateway.Gateways.Select(group => group.GetStatus())];
+        if (groups is [var only])
+            Answers.SetPositionHeaders(context, only);
+        return groups;
+    }
+}
+
+internal sealed record HealthJson(string Status, long? FaultsTolerated = null);

@@ -1,0 +1,60 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+
+namespace Coordinator.Silo.Http;
+
+/// <summary>
+/// Serves /v1/sessions/{id}/wait, which explains why a request is waiting, and /cancel-wait, which cancels the wait.
+/// </summary>
+internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions options)
+{
+    private const string WhichRequest = "Specify exactly one of \"requestId\" and \"entryIndex\" to identify the request.";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/sessions/{id}/wait", SessionResource.WithId(gateway, GetAsync)),
+        new("POST", "/v1/sessions/{id}/cancel-wait", SessionResource.WithId(gateway, CancelAsync)),
+    ];
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
+    {
+        RequestFields fields = QueryString.Read(target.Query);
+        fields.RequireGroup(session.Group, "the session");
+        GetWait wait = new()
+        {
+            SessionId = session.Id,
+            RequestId = fields.PositiveNumber("requestId"),
+            EntryIndex = fields.PositiveNumber("entryIndex"),
+        };
+        if ((wait.RequestId == 0) == (wait.EntryIndex == 0))
+            fields.Refuse(ErrorCode.InvalidRequest, WhichRequest);
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { GetWait = wait }, fields) is { } answer)
+        {
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id),
+                WaitsFor: answer.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
+        }
+    }
+
+    private async Task CancelAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
+    {
+        RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
+        fields.RequireGroup(session.Group, "the session");
+        CancelWait cancel = new();
+        if (fields.Has("requestId") == fields.Has("entryIndex"))
+            fields.Refuse(ErrorCode.InvalidRequest, WhichRequest);
+        else if (fields.Has("requestId"))
+            cancel.RequestId = fields.PositiveNumber("requestId");
+        else
+            cancel.EntryIndex = fields.Id("entryIndex", required: true);
+        cancel.ReleaseIfGranted = fields.Flag("releaseIfGranted") ?? false;
+        Command command = new() { SessionId = session.Id, CancelWait = cancel };
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
+        {
+            bool isGranted = result.Outcome == Outcome.Granted;
+            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id), Cancelled: result.Outcome == Outcome.Cancelled,
+                Token: isGranted ? result.Token : null, Floor: isGranted ? result.Floor : null));
+        }
+    }
+}

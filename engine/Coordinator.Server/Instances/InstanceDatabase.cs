@@ -1,0 +1,126 @@
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Npgsql;
+
+namespace Coordinator.InApplication;
+
+/// <summary>The application's database. Every connection uses the data source's current credentials.</summary>
+/// <param name="ConnectionString">The connection string, without a rotating password.</param>
+/// <param name="DataSource">The application's data source, or a placeholder that only provides credentials.</param>
+internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
+{
+    private const int MessageSeconds = 10;
+    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
+
+    /// <summary>Creates the database from the options.</summary>
+    /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
+    public static InstanceDatabase Of(InstanceOptions options)
+    {
+        // The reader also accepts a postgres:// URL.
+        string connectionString = ConnectionStringReader.Read(options.DataSource?.ConnectionString ?? options.ConnectionString).ConnectionString;
+        return new InstanceDatabase(connectionString, options.DataSource ?? Source(connectionString, options));
+    }
+
+    /// <summary>
+    /// Adds instructions to an exception whose PostgreSQL message does not say how to fix the problem.
+    /// </summary>
+    public Exception Explain(Exception fault) => fault switch
+    {
+        PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } refused => new DatabaseRefusedException(
+            $"{refused.MessageText}. Coordinator creates two schemas in the application's database at the first start. Ask a database administrator to run: {Schemas()}", fault),
+        PostgresException { SqlState: PostgresErrorCodes.ProtocolViolation } refused when refused.MessageText.Contains("startup parameter", StringComparison.Ordinal) =>
+            new DatabaseRefusedException(
+                $"The connection goes through a pooler such as PgBouncer. Connect directly to PostgreSQL instead. The pooler reported: {refused.MessageText}.", fault),
+        _ => fault,
+    };
+
+    /// <summary>Returns whether the exception means that the database does not exist.</summary>
+    public static bool IsMissing(Exception fault) =>
+        fault is PostgresException { SqlState: PostgresErrorCodes.InvalidCatalogName } || (fault.InnerException is { } inner && IsMissing(inner));
+
+    /// <summary>Tests the connection.</summary>
+    /// <returns>The error message, or null if the database is reachable.</returns>
+    public async Task<string?> FindFaultAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(AnswerMax);
+        try
+        {
+            await using NpgsqlDataSource tables = OpenTables();
+            await using NpgsqlConnection connection = await tables.OpenConnectionAsync(limit.Token);
+            return null;
+        }
+        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+        {
+            return limit.IsCancellationRequested ? $"The database did not respond within {AnswerMax.TotalSeconds} s" : e.Message;
+        }
+    }
+
+    /// <summary>
+    /// Creates the database, as needed in a fresh checkout, because the migration that would create it may need a lock
+    /// first.
+    /// </summary>
+    /// <exception cref="DatabaseRefusedException">
+    /// The user is not allowed to create it. The message contains the statement to run.
+    /// </exception>
+    public async Task CreateAsync(CancellationToken cancellationToken)
+    {
+        NpgsqlConnectionStringBuilder server = new(ConnectionString) { Pooling = false, Multiplexing = false };
+        string name = new NpgsqlCommandBuilder().QuoteIdentifier(server.Database ?? server.Username ?? "");
+        server.Database = "postgres";
+        await using NpgsqlDataSource source = ConnectionSettings.Source(server.ConnectionString, DataSource);
+        try
+        {
+            await using NpgsqlCommand create = source.CreateCommand($"CREATE DATABASE {name}");
+            await create.ExecuteNonQueryAsync(cancellationToken);
+        }
+        catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.DuplicateDatabase or PostgresErrorCodes.UniqueViolation)
+        {
+            // Another instance created it first.
+        }
+        catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.InsufficientPrivilege or PostgresErrorCodes.InvalidCatalogName)
+        {
+            throw new DatabaseRefusedException(
+                $"The database {name} does not exist, and the application's user is not allowed to create it. Ask a database administrator to run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
+        }
+    }
+
+    private string Schemas()
+    {
+        string user = new NpgsqlCommandBuilder().QuoteIdentifier(new NpgsqlConnectionStringBuilder(ConnectionString).Username ?? "");
+        return $"CREATE SCHEMA coordinator AUTHORIZATION {user}; CREATE SCHEMA coordinator_orleans AUTHORIZATION {user};";
+    }
+
+    /// <summary>
+    /// Creates a data source that reads the current password from the configuration for each new connection.
+    /// </summary>
+    private static NpgsqlDataSource Source(string connectionString, InstanceOptions options)
+    {
+        NpgsqlDataSourceBuilder builder = new(connectionString);
+        if (builder.ConnectionStringBuilder.Password is not { Length: > 0 } first || options.ReadAgain is not { } read || read() != options.ConnectionString)
+            return ConnectionSettings.Source(connectionString, application: null);
+        string Password() => read() is { Length: > 0 } now ? ConnectionStringReader.Read(now).Password ?? first : first;
+        builder.ConnectionStringBuilder.Password = null;
+        builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
+        return builder.Build();
+    }
+
+    /// <summary>Opens an unpooled data source for occasional queries on the cluster's membership tables.</summary>
+    public NpgsqlDataSource OpenTables() => OrleansTables.UnpooledSource(ConnectionString, DataSource);
+
+    /// <summary>
+    /// Opens an unpooled data source for messages between instances. Commits do not wait for the disk, because a
+    /// message lost in a crash is equivalent to one lost in transit.
+    /// </summary>
+    public NpgsqlDataSource OpenMessages()
+    {
+        NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(new PeerDatabaseOptions { ConnectionString = ConnectionString, DataSource = DataSource }))
+        {
+            SearchPath = OrleansTables.Schema,
+            Pooling = false,
+            CommandTimeout = MessageSeconds,
+        };
+        messages.Options += " -c synchronous_commit=off";
+        return ConnectionSettings.Source(messages.ConnectionString, DataSource);
+    }
+}

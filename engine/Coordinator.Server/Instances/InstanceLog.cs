@@ -1,0 +1,33 @@
+namespace Coordinator.InApplication;
+
+/// <summary>Log messages of an instance, with stable event ids 4500 to 4549.</summary>
+internal static partial class InstanceLog
+{
+    public const string Category = "Coordinator";
+
+    [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}. Locks and settings are available")]
+    public static partial void TakesPart(ILogger log, string address);
+
+    [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are still unavailable after {Time}. Application startup continues without them")]
+    public static partial void IsNotReady(ILogger log, TimeSpan time);
+
+    [LoggerMessage(4503, LogLevel.Warning,
+        "This instance ({Own}) has been unable to reach the running instance at {Address} for a minute, and locks and settings may be unavailable here. Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/in-application.md)")]
+    public static partial void DoesNotReach(ILogger log, string own, string address, int port);
+
+    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance, which is retrying: {Why}")]
+    public static partial void TakesNoPart(ILogger log, string why);
+
+    [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
+    public static partial void ServesAgain(ILogger log);
+
+    [LoggerMessage(4505, LogLevel.Warning,
+        "This instance is stopping without waiting for its unavailable database. Its locks are released when its session expires. {Why}")]
+    public static partial void StopsWithoutDatabase(ILogger log, string why);
+
+    [LoggerMessage(4507, LogLevel.Information, "This instance joined the cluster through the database. Locks and settings are available")]
+    public static partial void TakesPartThroughDatabase(ILogger log);
+
+    [LoggerMessage(4506, LogLevel.Information, "This instance is still stopping. It is waiting to release its locks and to notify the other instances")]
+    public static partial void StillStops(ILogger log);
+}

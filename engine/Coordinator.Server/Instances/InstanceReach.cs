@@ -1,0 +1,72 @@
+using System.Net;
+using Npgsql;
+
+namespace Coordinator.InApplication;
+
+/// <summary>An instance with direct connections, as listed in the database.</summary>
+/// <param name="Generation">A number that changes at each start.</param>
+/// <param name="AliveAt">The time of its last heartbeat. It writes one every 5 s.</param>
+internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt);
+
+/// <summary>
+/// Detects a running instance that this instance cannot reach, for example behind a firewall. Orleans would retry for
+/// minutes and then not name the instance.
+/// </summary>
+/// <remarks>
+/// An instance that has exited but is still listed is not reported, because its heartbeats must continue throughout the
+/// failed attempts.
+/// </remarks>
+/// <param name="isReached">
+/// Returns whether an instance responds at the endpoint. It throws on a database failure, which says nothing about
+/// reachability.
+/// </param>
+internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<bool>> isReached, TimeProvider time)
+{
+    private const int Active = 3;
+
+    /// <summary>Long enough that an instance that is only starting, stopping or busy is not reported.</summary>
+    private static readonly TimeSpan MissedMin = TimeSpan.FromMinutes(1);
+
+    private readonly HashSet<(IPEndPoint, int)> _reached = [];
+    private Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> _missed = [];
+
+    public static async Task<List<ListedInstance>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand read = new(
+            "SELECT address, port, generation, alive_at FROM member WHERE status = $1 AND alive_at > now() - interval '1 minute'", connection);
+        read.Parameters.Add(new NpgsqlParameter { Value = Active });
+        await using NpgsqlDataReader rows = await read.ExecuteReaderAsync(cancellationToken);
+        List<ListedInstance> listed = [];
+        while (await rows.ReadAsync(cancellationToken))
+            listed.Add(new ListedInstance(new IPEndPoint(IPAddress.Parse(rows.GetString(0)), rows.GetInt32(1)), rows.GetInt32(2), rows.GetDateTime(3)));
+        return listed;
+    }
+
+    /// <summary>
+    /// Probes the instances that have not been reached yet. Call this repeatedly, at intervals of more than 5 s.
+    /// </summary>
+    /// <returns>An instance that has been running but unreachable for a minute, or null if there is none.</returns>
+    public async Task<IPEndPoint?> CallAsync(IEnumerable<ListedInstance> listed, CancellationToken stopping)
+    {
+        Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> before = _missed;
+        _missed = [];
+        ListedInstance[] called = [.. listed.Where(one => !_reached.Contains((one.Place, one.Generation)))];
+        bool[] are = await Task.WhenAll(called.Select(one => isReached(one.Place, stopping)));
+        IPEndPoint? unreached = null;
+        foreach ((ListedInstance one, bool isOne) in called.Zip(are))
+        {
+            (IPEndPoint, int) key = (one.Place, one.Generation);
+            if (isOne)
+            {
+                _reached.Add(key);
+                continue;
+            }
+            bool hasLived = before.TryGetValue(key, out (long Since, DateTime AliveAt) missed) && missed.AliveAt != one.AliveAt;
+            long since = hasLived ? missed.Since : time.GetTimestamp();
+            _missed[key] = (since, one.AliveAt);
+            if (time.GetElapsedTime(since) >= MissedMin)
+                unreached = one.Place;
+        }
+        return unreached;
+    }
+}

@@ -1,0 +1,259 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Text;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Coordinator.Installation;
+using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Orleans;
+using Npgsql;
+
+namespace Coordinator.InApplication;
+
+/// <summary>The host that currently serves the application.</summary>
+/// <param name="Founded">Completes with the cluster id when it is known.</param>
+/// <param name="Ending">Canceled before the host stops.</param>
+internal sealed record RunningHost(SiloHost Host, Task<Guid> Founded, CancellationToken Ending);
+
+/// <summary>
+/// Runs an instance's silo in the cluster's current connection mode: directly with Orleans, or through the database.
+/// When one instance changes the mode, all instances follow.
+/// </summary>
+/// <param name="isForDevelopment">
+/// Whether to trust the database as it is, because developers drop and recreate their databases.
+/// </param>
+/// <param name="serve">Makes a host available to the application until the host fails or must stop.</param>
+internal sealed class InstanceRun(
+    InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, bool isForDevelopment, ILoggerFactory loggers,
+    Func<RunningHost, CancellationTokenSource, Task> serve, CancellationToken stopping)
+{
+    /// <summary>The retry delay after a database failure.</summary>
+    private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// Differs from Orleans' default port, which the application's own Orleans silo may need when it starts later.
+    /// </summary>
+    private const int FirstPort = 17_400;
+
+    private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
+    private bool _hasChosen;
+    private volatile bool _hasWarned;
+
+    public static bool IsAddressUnavailable(Exception e) => e is StartupException { ExitCode: ExitCode.AddressUnavailable };
+
+    public static bool IsStorageRejected(Exception e) => e is StartupException { ExitCode: ExitCode.GroupNotStarted };
+
+    /// <summary>Runs the silo until the instances switch to the other connection mode.</summary>
+    /// <exception cref="Exception">The silo could not start or failed.</exception>
+    public async Task RunAsync()
+    {
+        string shared = options.DataFolder ?? FolderFor(database.ConnectionString);
+        (DataFolder folder, _) = DataFolder.OpenBeside(shared);
+        using DataFolder held = folder;
+        await using InstanceKeys keys = await OpenKeysAsync(database);
+        await using NpgsqlDataSource tables = OrleansTables.Source(database.ConnectionString, database.DataSource);
+        using QuietLoggers quiet = new(loggers, tellsOfTrust: !isForDevelopment);
+        ServerOptions silo = ServerOptionsFor(folder, shared);
+        Task direct = Task.CompletedTask;
+        try
+        {
+            Keeper? keeper = await FindKeeperAsync(tables);
+            if (keeper is null)
+            {
+                direct = await RunDirectlyAsync(database, keys, tables, silo, quiet);
+                keeper = await FindKeeperAsync(tables);
+            }
+            if (keeper is not null)
+                await RunThroughDatabaseAsync(database, silo, quiet);
+        }
+        finally
+        {
+            await direct;
+        }
+    }
+
+    private async Task<InstanceKeys> OpenKeysAsync(InstanceDatabase database)
+    {
+        try
+        {
+            return await InstanceKeys.OpenAsync(database.ConnectionString, database.DataSource, TimeProvider.System, stopping);
+        }
+        catch (Exception e) when (InstanceDatabase.IsMissing(e))
+        {
+            await database.CreateAsync(stopping);
+            return await InstanceKeys.OpenAsync(database.ConnectionString, database.DataSource, TimeProvider.System, stopping);
+        }
+        catch (Exception e) when (database.Explain(e) is var explained && explained != e)
+        {
+            throw explained;
+        }
+    }
+
+    /// <summary>
+    /// Returns the primary instance's row. This instance's configured mode is applied only once, because an instance
+    /// that starts later can override it.
+    /// </summary>
+    /// <returns>Null if instances connect directly.</returns>
+    private async Task<Keeper?> FindKeeperAsync(NpgsqlDataSource tables)
+    {
+        await using NpgsqlConnection connection = await tables.OpenConnectionAsync(stopping);
+        if (!_hasChosen)
+            await (options.Connections == InstanceConnections.ThroughDatabase ? Keeper.BeginAsync(connection, stopping) : Keeper.EndAsync(connection, stopping));
+        _hasChosen = true;
+        return await Keeper.ReadAsync(connection, stopping);
+    }
+
+    private async Task RunThroughDatabaseAsync(InstanceDatabase database, ServerOptions silo, ILoggerFactory quiet)
+    {
+        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        await using DatabaseHost host = new(database, silo, _log, quiet);
+        InstanceLog.TakesPartThroughDatabase(_log);
+        await serve(new RunningHost(host, host.Founded, ending.Token), ending);
+    }
+
+    /// <summary>Runs the silo with direct connections.</summary>
+    /// <returns>
+    /// After a switch to the database mode, the shutdown of the old host, which the caller does not need to await
+    /// before continuing.
+    /// </returns>
+    private async Task<Task> RunDirectlyAsync(
+        InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet)
+    {
+        IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
+        if (options.Port != 0 && !ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
+            throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
+        OrleansHostOptions orleans = new()
+        {
+            Address = address,
+            SiloPort = options.Port,
+            DataSource = database.DataSource,
+            RenewsStorage = true,
+            Secure = keys.Use,
+            FirstPort = FirstPort,
+            HasGateway = false,
+            ListensEverywhere = options.Address is not null,
+        };
+        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        using CancellationTokenSource changed = new();
+        Task following = FollowOthersAsync(tables, keys, address, changed, ending);
+        OrleansHost? host = null;
+        try
+        {
+            host = await OrleansHost.StartAsync(
+                database.ConnectionString, silo, orleans, url: null, restore: null, _ => { }, quiet, ending.Token);
+            InstanceLog.TakesPart(_log, address.ToString());
+            await serve(new RunningHost(host, host.Founded, ending.Token), ending);
+        }
+        catch (Exception) when (changed.IsCancellationRequested && !stopping.IsCancellationRequested)
+        {
+            return host?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+        }
+        catch when (host is not null)
+        {
+            await host.DisposeAsync();
+            throw;
+        }
+        finally
+        {
+            await ending.CancelAsync();
+            await following;
+        }
+        await host.DisposeAsync();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>
+    /// Cancels both sources when a starting instance switches the cluster to the database mode. Until then, it checks
+    /// that this instance can reach the other instances.
+    /// </summary>
+    private async Task FollowOthersAsync(
+        NpgsqlDataSource tables, InstanceKeys keys, IPAddress own, CancellationTokenSource changed, CancellationTokenSource ending)
+    {
+        Task calling = Task.CompletedTask;
+        while (!ending.IsCancellationRequested)
+        {
+            try
+            {
+                await using NpgsqlConnection connection = await tables.OpenConnectionAsync(ending.Token);
+                InstanceReach reach = new(keys.AnswersAsync, TimeProvider.System);
+                await Keeper.AppearsAsync(
+                    connection,
+                    async () =>
+                    {
+                        if (!_hasWarned && calling.IsCompleted)
+                            calling = CallAsync(reach, await InstanceReach.ReadAsync(connection, ending.Token), own, ending.Token);
+                    },
+                    ending.Token);
+                await changed.CancelAsync();
+                await ending.CancelAsync();
+            }
+            catch (Exception e) when (IsPassing(e))
+            {
+                await Task.Delay(FaultPause, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+        await calling;
+    }
+
+    /// <summary>Probes the other instances, and logs a single warning for the first unreachable one.</summary>
+    private async Task CallAsync(InstanceReach reach, List<ListedInstance> listed, IPAddress own, CancellationToken ending)
+    {
+        try
+        {
+            if (await reach.CallAsync(listed, ending) is not { } unreached)
+                return;
+            _hasWarned = true;
+            InstanceLog.DoesNotReach(_log, own.ToString(), unreached.Address.ToString(), unreached.Port);
+        }
+        catch (Exception e) when (IsPassing(e))
+        {
+            // A database outage is logged elsewhere.
+        }
+    }
+
+    /// <summary>
+    /// Returns whether the exception is transient. Npgsql reports a connection that broke between two commands as if
+    /// the application had closed it.
+    /// </summary>
+    private static bool IsPassing(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
+
+    private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()
+    {
+        DataFolder = folder.Path,
+        Witness = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
+        // More peers in one database would multiply the writes without tolerating any additional failure.
+        Peers = 1,
+        // The silo reports its key. An instance without the key then rejects secrets instead of storing plaintext.
+        Interfaces = interfaces,
+    };
+
+    /// <summary>
+    /// Returns the default data folder. Each database gets its own folder, because the folder records that database's
+    /// progress.
+    /// </summary>
+    private static string FolderFor(string connectionString)
+    {
+        NpgsqlConnectionStringBuilder database = ConnectionStringReader.Read(connectionString);
+        string name = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{database.Host}:{database.Port}/{database.Database}")))[..16];
+        string home = Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify);
+        // Use the temporary folder if the home folder is missing or belongs to another user, as in a container.
+        string temporary = Path.Combine(Path.GetTempPath(), $"coordinator-{Environment.UserName}", name);
+        string wanted = home.Length > 0 ? Path.Combine(home, "coordinator", name) : temporary;
+        return IsWritable(wanted) ? wanted : temporary;
+    }
+
+    private static bool IsWritable(string folder)
+    {
+        try
+        {
+            Directory.CreateDirectory(folder);
+            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"), FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,54 @@
+using System.Collections.Frozen;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// Wraps the application's logger factory and suppresses the silo's informational messages, which are hundreds of lines
+/// at each start.
+/// </summary>
+/// <remarks>
+/// Orleans' warnings are lowered to debug level. They concern calls to an instance that has just exited, or settings
+/// that belong to the application. The silo and the client log any effect on locks and settings themselves.
+/// </remarks>
+/// <param name="application">The application's logger factory.</param>
+/// <param name="tellsOfTrust">
+/// Whether to log the reminder that the database is trusted as it is, which matters only if an operator requested that.
+/// </param>
+internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust) : ILoggerFactory
+{
+    private const int StorageTrusted = 3046;
+
+    /// <summary>
+    /// The event ids with which components report a database outage on every attempt. The instance logs an outage once
+    /// instead.
+    /// </summary>
+    private static readonly FrozenSet<int> OfOutages = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118, 3126);
+
+    public ILogger CreateLogger(string categoryName) => new Quiet(
+        application.CreateLogger(categoryName), tellsOfTrust,
+        // Within the silo, only Orleans uses Polly.
+        isOfOrleans: categoryName == "Polly" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
+
+    public void AddProvider(ILoggerProvider provider) => application.AddProvider(provider);
+
+    /// <summary>Does nothing, because the application owns the wrapped factory.</summary>
+    public void Dispose()
+    {
+    }
+
+    private sealed class Quiet(ILogger log, bool tellsOfTrust, bool isOfOrleans) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => log.BeginScope(state);
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel > LogLevel.Information && log.IsEnabled(LevelOf(logLevel));
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            LogLevel level = OfOutages.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
+            if (IsEnabled(logLevel) && (tellsOfTrust || eventId.Id != StorageTrusted))
+                log.Log(level, eventId, state, exception, formatter);
+        }
+
+        private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;
+    }
+}

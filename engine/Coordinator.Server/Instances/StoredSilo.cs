@@ -1,0 +1,28 @@
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Replica.State;
+
+namespace Coordinator.InApplication;
+
+/// <summary>Serves a client's reads from a stored state, as a silo would. Commands are rejected.</summary>
+internal sealed class StoredSilo(CoordinationState state) : GroupGateway
+{
+    private const string ReadOnly = "Settings are read-only until the application has started.";
+
+    private readonly Lock _gate = new();
+
+    private Position Position => new() { Term = state.AppliedTerm.Value, Index = state.AppliedIndex, Revision = state.Revision };
+
+    public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
+    {
+        lock (_gate)
+        {
+            QueryAnswer answer = state.Query(query);
+            answer.Position = Position;
+            return Task.FromResult(answer);
+        }
+    }
+
+    public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned) => Task.FromResult(
+        new CommandAnswer { Position = Position, Result = new CommandResult { Error = ErrorCode.NoQuorum }, Message = ReadOnly });
+}

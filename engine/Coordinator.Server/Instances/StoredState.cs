@@ -1,0 +1,39 @@
+using Coordinator.Grains.Recovery;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.State;
+using Npgsql;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// Reads the cluster's state from the database without joining the cluster. The result includes every change that was
+/// confirmed before the call, because changes are stored before they are confirmed. The snapshot and the log are read
+/// consistently.
+/// </summary>
+internal static class StoredState
+{
+    /// <summary>Reads the state.</summary>
+    /// <returns>The state, which is empty if no instance has run yet.</returns>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
+    /// <exception cref="RecoveryException">The stored data is corrupt or was written by a later version.</exception>
+    public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken)
+    {
+        NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, Multiplexing = false };
+        await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource);
+        try
+        {
+            await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
+            SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync($"database {connection.Database}", connection, cancellationToken);
+            // Do not return the state before the corruption, because it could be stale without any indication.
+            if (stored?.Damaged is [var damaged, ..])
+                throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}");
+            return stored is { Survivors.Count: > 0 }
+                ? RecoveryPlan.Of([stored]).State
+                : CoordinationState.CreateBlank(Guid.Empty, group: 0);
+        }
+        catch (NpgsqlException e) when (InstanceDatabase.IsMissing(e))
+        {
+            return CoordinationState.CreateBlank(Guid.Empty, group: 0);
+        }
+    }
+}

@@ -1,0 +1,399 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Coordinator.Installation;
+using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Links;
+using Npgsql;
+
+namespace Coordinator.InApplication;
+
+/// <summary>The host of an instance that communicates with other instances only through the database.</summary>
+/// <remarks>
+/// The primary instance (<see cref="Keeper"/>) runs the peers. The other instances forward their clients' requests to
+/// it, like a silo without a peer. Clients keep their local connection when the primary changes.
+/// </remarks>
+internal sealed class DatabaseHost : SiloHost
+{
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>
+    /// The delay before this instance tries to become the primary again after the peers could not run here. Another
+    /// instance may succeed in the meantime.
+    /// </summary>
+    private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// How long the primary must be disconnected before another instance takes over. After all connections break, the
+    /// primary reclaims its row immediately.
+    /// </summary>
+    private static readonly TimeSpan GoneMin = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// The takeover delay after a database failover. Other instances may reach the new server much sooner, but only the
+    /// primary can verify that no data was lost.
+    /// </summary>
+    private static readonly TimeSpan FailedOverMin = TimeSpan.FromSeconds(30);
+
+    /// <summary>Peers that stop sooner than this count as a failure.</summary>
+    private static readonly TimeSpan RanMin = TimeSpan.FromSeconds(5);
+    private const int FailuresMax = 3;
+
+    /// <summary>
+    /// The minimum interval between updates that only report log progress. Other changes are sent immediately.
+    /// </summary>
+    private static readonly TimeSpan NumbersInterval = TimeSpan.FromSeconds(5);
+
+    private readonly string _name = $"{Environment.MachineName}/{Guid.NewGuid().ToString()[..4]}";
+    private readonly InstanceDatabase _database;
+    private readonly ServerOptions _options;
+    private readonly ILoggerFactory _loggers;
+    private readonly ILogger _log;
+    private readonly LinkContext _context;
+    private readonly OtherSilos[] _others;
+    private readonly InstanceGateway[] _gateways;
+    private readonly ConcurrentDictionary<string, Asker> _askers = new(StringComparer.Ordinal);
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskCompletionSource<Guid> _founded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Task _stopped;
+    private readonly Task _running;
+    private volatile KeptPeers? _kept;
+    private volatile InstanceLink? _link;
+    private volatile string _keeper = "";
+    private SiloFacts? _told;
+    private long _toldAt;
+
+    // These fields are used only by the main loop.
+    private Guid? _formerAddress;
+    private (long Since, TimeSpan For) _refused;
+    private int _failures;
+
+    /// <summary>Starts the host.</summary>
+    /// <param name="log">The application's logger.</param>
+    /// <param name="loggers">The logger factory for the peers.</param>
+    public DatabaseHost(InstanceDatabase database, ServerOptions options, ILogger log, ILoggerFactory loggers)
+    {
+        _database = database;
+        _options = options;
+        _log = log;
+        _loggers = loggers;
+        _context = InstanceLink.Context(
+            new LinkHandlers
+            {
+                Received = (_, _) => { },
+                FactsReceived = FactsReceived,
+                Answer = async call => call.Reply(await AnswerAsync(call.Request, call.Abandoned)),
+            },
+            loggers.CreateLogger("Coordinator.InApplication.InstanceLink"));
+        ClusterTransport transport = new()
+        {
+            Send = (_, _) => { },
+            IsUp = instance => instance == _keeper,
+            AskAsync = (_, request, abandoned) => _link is { } link ? link.AskAsync(request, abandoned) : AnswerAsync(request, abandoned),
+            Tell = _ => { },
+            ClusterKnown = _ => { },
+        };
+        _others = [.. Enumerable.Range(0, options.Groups).Select(group => new OtherSilos("", [], group, transport))];
+        _gateways = [.. _others.Select((others, group) => new InstanceGateway(group, LeaderTimeout, others, () => _kept?.Groups.Gateways[group]))];
+        _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
+        _running = Task.Run(RunAsync);
+    }
+
+    /// <summary>Completes with the cluster id when it is known.</summary>
+    public Task<Guid> Founded => _founded.Task;
+
+    public override bool IsReady => _founded.Task.IsCompletedSuccessfully && _gateways.All(gateway => gateway.IsReady);
+
+    /// <summary>
+    /// Faults when the host fails, and completes when the instances switch back to direct connections.
+    /// </summary>
+    public override Task Failed => _failed.Task;
+
+    protected override IReadOnlyList<GroupGateway> Gateways => _gateways;
+
+    protected override Welcome? Welcome => _founded.Task.IsCompletedSuccessfully
+        ? new Welcome { ClusterId = _founded.Task.Result.ToString(), SiloId = _name } : null;
+
+    public override async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _founded.TrySetCanceled();
+        await Task.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
+        _stopping.Dispose();
+    }
+
+    /// <summary>Waits until one of the tasks completes or this instance stops.</summary>
+    /// <exception cref="Exception">A database connection broke.</exception>
+    private async Task WaitAsync(MessageTable table, params Task[] tasks)
+    {
+        await Task.WhenAny([table.Ended, _stopped, .. tasks]);
+        if (table.Ended.IsCompleted)
+            await table.Ended;
+    }
+
+    private async Task RunAsync()
+    {
+        try
+        {
+            while (!_stopping.IsCancellationRequested)
+            {
+                try
+                {
+                    await using MessageTable table = await MessageTable.OpenAsync(_database, Accept, _stopping.Token);
+                    await TakePartAsync(table);
+                    return;
+                }
+                catch (Exception e) when ((DatabaseConnections.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
+                {
+                    // Nothing can be served without the database. Local peers detect the outage themselves.
+                    await Task.Delay(Pause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                }
+            }
+        }
+        catch (Exception e)
+        {
+            _failed.TrySetException(e);
+        }
+        finally
+        {
+            await StopKeepingAsync();
+            _failed.TrySetResult();
+        }
+    }
+
+    /// <summary>
+    /// Returns whether the tables or the database were dropped. They are recreated when an instance starts.
+    /// </summary>
+    private static bool IsEmptied(Exception e) =>
+        e is PostgresException { SqlState: PostgresErrorCodes.UndefinedTable } || InstanceDatabase.IsMissing(e);
+
+    /// <summary>
+    /// Acts as the primary or follows it until this instance stops or the instances switch back to direct connections.
+    /// </summary>
+    private async Task TakePartAsync(MessageTable table)
+    {
+        Guid? silent = null;
+        long? goneSince = null;
+        while (!_stopping.IsCancellationRequested)
+        {
+            Task changed = table.Changed;
+            if (table.Keeper is not { } keeper)
+                return;
+            bool isOwn = keeper.Address == table.Address;
+            goneSince = keeper.Lives ? null : goneSince ?? Stopwatch.GetTimestamp();
+            bool isGone = goneSince is { } since && Stopwatch.GetElapsedTime(since) > (keeper.Timeline == table.Timeline ? GoneMin : FailedOverMin);
+            bool isFree = keeper.Address is not { } address || isGone || address == silent || address == _formerAddress;
+            bool mayKeep = Stopwatch.GetElapsedTime(_refused.Since) > _refused.For;
+            if (isOwn && mayKeep)
+                await KeepAsync(table);
+            else if (!isOwn && !isFree && keeper.Lives)
+                silent = await FollowAsync(table, keeper) ? null : keeper.Address;
+            else if (!isOwn && isFree && mayKeep && await table.TakeAsync(keeper, _name, _stopping.Token))
+                _formerAddress = table.Address;
+            await WaitAsync(table, changed, Task.Delay(Pause));
+        }
+        // Stop the peers first, so that pending requests get a response that lets their senders retry with the next
+        // primary.
+        await StopPeersAsync();
+        if (_formerAddress == table.Address)
+            await table.LeaveAsync(CancellationToken.None);
+        await StopKeepingAsync();
+    }
+
+    /// <summary>Runs the peers while this instance is the primary.</summary>
+    private async Task KeepAsync(MessageTable table)
+    {
+        long since = Stopwatch.GetTimestamp();
+        Reach(_name);
+        try
+        {
+            _kept ??= await KeptPeers.StartAsync(GroupOptions(), TellOfPeers, _loggers, _stopping.Token);
+        }
+        catch (Exception e) when (ToStartupException(e, _database.ConnectionString) is { } explained)
+        {
+            await RefuseAsync(table, explained.Message, explained.ExitCode == ExitCode.GroupNotStarted ? RefusedPause : FaultPause);
+            return;
+        }
+        KeptPeers kept = _kept;
+        while (!_stopping.IsCancellationRequested)
+        {
+            Task changed = table.Changed;
+            if (table.Keeper?.Address != table.Address)
+                return;
+            if (kept.Ended.IsCompleted)
+            {
+                await StopPeersAsync();
+                _failures = Stopwatch.GetElapsedTime(since) < RanMin ? _failures + 1 : 0;
+                if (_failures >= FailuresMax)
+                    await RefuseAsync(table, await kept.Ended, RefusedPause);
+                return;
+            }
+            await WaitAsync(table, changed, kept.Ended);
+        }
+    }
+
+    /// <summary>Gives up the primary role, so that another instance can take it.</summary>
+    private async Task RefuseAsync(MessageTable table, string why, TimeSpan pause)
+    {
+        InstanceLog.TakesNoPart(_log, why);
+        _refused = (Stopwatch.GetTimestamp(), pause);
+        _formerAddress = null;
+        _failures = 0;
+        await table.LeaveAsync(_stopping.Token);
+    }
+
+    /// <summary>Forwards requests to the given primary for as long as it has that role.</summary>
+    /// <returns>False if the primary became unresponsive.</returns>
+    private async Task<bool> FollowAsync(MessageTable table, Keeper keeper)
+    {
+        await StopKeepingAsync();
+        InstanceLink link = new(table.Connect(keeper.Address!.Value), keeper.Name, begins: true, _context);
+        link.Tell(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
+        // Set the target before the link runs, because the primary's first facts are accepted only from the current
+        // target.
+        _link = link;
+        Reach(keeper.Name);
+        Task running = link.RunAsync();
+        while (!running.IsCompleted && !_stopping.IsCancellationRequested)
+        {
+            Task changed = table.Changed;
+            if (table.Keeper is not { Lives: true } now || now.Address != keeper.Address)
+                break;
+            await Task.WhenAny(running, changed, _stopped);
+        }
+        bool isSilent = running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted;
+        _link = null;
+        Reach("");
+        if (_stopping.IsCancellationRequested)
+            link.Close();
+        else
+            link.Abort();
+        await running;
+        return !isSilent;
+    }
+
+    private async Task StopKeepingAsync()
+    {
+        await StopPeersAsync();
+        Asker[] askers = [.. _askers.Values];
+        foreach (Asker asker in askers)
+            asker.Link.Close();
+        await Task.WhenAll(askers.Select(asker => asker.Running));
+    }
+
+    private async Task StopPeersAsync()
+    {
+        if (_kept is not { } kept)
+            return;
+        await kept.DisposeAsync();
+        _kept = null;
+        Reach("");
+    }
+
+    /// <summary>Routes this instance's requests to a primary.</summary>
+    /// <param name="keeper">The primary's name, or empty to make requests wait.</param>
+    private void Reach(string keeper)
+    {
+        string before = _keeper;
+        _keeper = keeper;
+        foreach ((OtherSilos others, InstanceGateway gateway) in _others.Zip(_gateways))
+        {
+            if (before != keeper)
+                others.Forget(before);
+            others.List(keeper.Length > 0 ? [new ClusterMember(keeper, "")] : []);
+            gateway.LeadershipChanged();
+        }
+    }
+
+    /// <summary>Accepts a link from another instance that forwards requests to this instance.</summary>
+    private void Accept(MessageSocket socket)
+    {
+        string id = socket.Conversation.ToString();
+        InstanceLink link = new(socket, id, begins: false, _context);
+        Asker asker = new(link);
+        lock (_askers)
+        {
+            _askers[id] = asker;
+            if (_told is { } facts && _kept is not null)
+                link.Tell(facts);
+        }
+        asker.Running = Task.Run(async () =>
+        {
+            await link.RunAsync();
+            _askers.TryRemove(id, out _);
+        });
+    }
+
+    private void TellOfPeers(SiloFacts facts)
+    {
+        FactsReceived(_name, facts);
+        lock (_askers)
+        {
+            if (_told is { } told && Essence(told).Equals(Essence(facts)) && Stopwatch.GetElapsedTime(_toldAt) < NumbersInterval)
+                return;
+            (_told, _toldAt) = (facts, Stopwatch.GetTimestamp());
+            foreach (Asker asker in _askers.Values)
+                asker.Link.Tell(facts);
+        }
+    }
+
+    /// <summary>Returns a copy of the facts without the log positions.</summary>
+    private static SiloFacts Essence(SiloFacts facts)
+    {
+        SiloFacts essence = facts.Clone();
+        foreach (GroupFact fact in essence.Groups)
+            fact.AppliedIndex = fact.LastIndex = fact.CommitIndex = fact.SnapshotIndex = fact.StoredCommitIndex = 0;
+        return essence;
+    }
+
+    private void FactsReceived(string instance, SiloFacts facts)
+    {
+        if (_askers.TryGetValue(instance, out Asker? asker))
+        {
+            asker.Level = new SiloLevel(facts.Silo, facts.SupportedLevel);
+            return;
+        }
+        if (instance != _keeper)
+            return;
+        ILookup<int, GroupFact> told = facts.Groups.ToLookup(fact => fact.Group);
+        for (int group = 0; group < _others.Length; group++)
+        {
+            bool isNamed = !facts.Partial || told.Contains(group) || facts.Emptied.Contains(group);
+            _others[group].Update(instance, facts, isNamed ? [.. told[group]] : null);
+            _gateways[group].LeadershipChanged();
+        }
+        if (facts.ClusterId.Length == 16 && new Guid(facts.ClusterId.Span) is var id && !_founded.TrySetResult(id) && _founded.Task.Result != id)
+            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, $"The instances now belong to a different cluster, {id}."));
+    }
+
+    private Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned) => _kept is { } kept
+        ? kept.Groups.AnswerAsync(request, abandoned)
+        : Task.FromResult(ForwardedAnswers.Failed(ErrorCode.NoQuorum, "This instance is not the primary instance. The request was not executed."));
+
+    private SiloGroupOptions GroupOptions() => new()
+    {
+        Database = new PeerDatabaseOptions { ConnectionString = _database.ConnectionString, DataSource = _database.DataSource },
+        SiloId = _name,
+        Groups = _options.Groups,
+        Peers = _options.Peers,
+        Replica = _options.Replica,
+        Witness = _options.Witness,
+        OtherLevels = () => [.. _askers.Values.Select(asker => asker.Level).OfType<SiloLevel>()],
+    };
+
+    private sealed class Asker(InstanceLink link)
+    {
+        public InstanceLink Link { get; } = link;
+
+        public Task Running { get; set; } = Task.CompletedTask;
+
+        /// <summary>The instance's supported feature level, or null if it has not reported one yet.</summary>
+        public SiloLevel? Level { get; set; }
+    }
+}

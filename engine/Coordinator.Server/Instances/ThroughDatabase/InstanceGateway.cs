@@ -1,0 +1,18 @@
+using Coordinator.Grains;
+using Coordinator.Grains.Backup;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// The gateway to a group for an instance's clients, to which a change of the primary instance looks like a leader
+/// change. Operations that need a local peer are available while this instance is the primary.
+/// </summary>
+/// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
+internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here)
+    : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
+{
+    public override GroupStatus GetStatus() => here()?.GetStatus() ?? base.GetStatus();
+
+    public override Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) =>
+        here()?.SaveAsync(group, abandoned) ?? base.SaveAsync(group, abandoned);
+}

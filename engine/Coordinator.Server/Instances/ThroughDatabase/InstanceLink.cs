@@ -1,0 +1,86 @@
+using System.Net;
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+using Coordinator.Silo.Links;
+using Google.Protobuf;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// A silo link over a conversation through the database, which carries requests, responses and the primary's facts.
+/// </summary>
+/// <remarks>
+/// There is no handshake, because write access to the table implies cluster membership. Messages still carry an HMAC,
+/// which detects a missing message.
+/// </remarks>
+internal sealed class InstanceLink
+{
+    /// <summary>Longer than between silos, because each ping costs two database messages.</summary>
+    private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// Short enough that a new primary responds before the sessions of clients that waited for the old primary expire.
+    /// </summary>
+    private static readonly TimeSpan DeadAfter = TimeSpan.FromSeconds(4);
+
+    private readonly MessageSocket _socket;
+    private readonly LinkConnection _connection;
+    private readonly Lock _telling = new();
+
+    /// <summary>Creates the link.</summary>
+    /// <param name="other">The other instance's name.</param>
+    /// <param name="begins">Whether this instance started the conversation and therefore sends the pings.</param>
+    public InstanceLink(MessageSocket socket, string other, bool begins, LinkContext context)
+    {
+        _socket = socket;
+        Other = other;
+        LinkProofs seals = new(socket.Conversation.ToByteArray(), [], []);
+        _connection = new LinkConnection(
+            new HandshakeResult(socket, other, ByteString.Empty, LinkPurpose.OpenLink, seals, begins), context, new LinkCounters());
+    }
+
+    public string Other { get; }
+
+    /// <summary>
+    /// Whether the other end closed the link, because it is stopping or no longer serves this instance.
+    /// </summary>
+    public bool WasClosed => _socket.State == WebSocketState.CloseReceived;
+
+    public static LinkContext Context(LinkHandlers handlers, ILogger log) => new(
+        new LinkOptions
+        {
+            ClusterName = "",
+            SiloId = "",
+            Secret = default,
+            Listen = new IPEndPoint(IPAddress.None, 0),
+            Peers = [],
+            PingInterval = PingInterval,
+            DeadAfter = DeadAfter,
+        },
+        handlers, TimeProvider.System, log);
+
+    /// <summary>Runs the link until it closes. Pending requests then fail with an unknown outcome.</summary>
+    public async Task RunAsync()
+    {
+        await _connection.RunAsync();
+        await _connection.FinishAsync();
+    }
+
+    public void Tell(SiloFacts facts)
+    {
+        lock (_telling)
+            _connection.Tell(facts);
+    }
+
+    public async Task<ForwardedAnswer> AskAsync(ForwardedRequest request, CancellationToken abandoned)
+    {
+        await foreach (ForwardedAnswer answer in _connection.Forwards.AskAsync(request, abandoned))
+            return answer;
+        return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Instance {Other} ended the request without a response.");
+    }
+
+    /// <summary>Closes the link. Queued messages get a short time to be sent.</summary>
+    public void Close() => _connection.Close();
+
+    public void Abort() => _connection.Abort("The primary instance has changed.");
+}

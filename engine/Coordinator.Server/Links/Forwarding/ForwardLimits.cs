@@ -1,0 +1,38 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// Limits the pending forwarded requests in one direction of a link. Waiting requests have a separate limit, so that
+/// they cannot block the keep-alives and releases that they depend on. This type is thread-safe.
+/// </summary>
+internal sealed class ForwardLimits(LinkOptions options)
+{
+    private int _requests;
+    private int _waits;
+
+    public static bool Waits(ForwardedRequest request) => request.RequestCase switch
+    {
+        ForwardedRequest.RequestOneofCase.Watch or ForwardedRequest.RequestOneofCase.SessionWatch => true,
+        ForwardedRequest.RequestOneofCase.Command => request.Command.AcquireLock is { WaitUs: not 0 },
+        _ => false,
+    };
+
+    /// <summary>Counts a new request.</summary>
+    /// <returns>False if the limit has been reached.</returns>
+    public bool TryEnter(bool waits)
+    {
+        if (waits ? Interlocked.Increment(ref _waits) <= options.OpenWaitsMax : Interlocked.Increment(ref _requests) <= options.OpenRequestsMax)
+            return true;
+        Leave(waits);
+        return false;
+    }
+
+    public void Leave(bool waits)
+    {
+        if (waits)
+            Interlocked.Decrement(ref _waits);
+        else
+            Interlocked.Decrement(ref _requests);
+    }
+}

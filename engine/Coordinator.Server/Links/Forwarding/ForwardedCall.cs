@@ -1,0 +1,38 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>A client request that another silo has forwarded to this silo and that is being processed.</summary>
+public sealed class ForwardedCall
+{
+    private readonly Action<ForwardedAnswer> _reply;
+
+    internal ForwardedCall(
+        string silo, ForwardedRequest request, Action<ForwardedAnswer> reply, CancellationToken abandoned)
+    {
+        Silo = silo;
+        Request = request;
+        Abandoned = abandoned;
+        _reply = reply;
+    }
+
+    public string Silo { get; }
+
+    public ForwardedRequest Request { get; }
+
+    /// <summary>
+    /// Gets a token that is canceled when the caller disconnects or the link is lost. Cancellation does not undo the
+    /// request.
+    /// </summary>
+    public CancellationToken Abandoned { get; }
+
+    /// <summary>Sends one response. The final response must have <c>Last</c> set.</summary>
+    /// <param name="answer">The response to send.</param>
+    public void Reply(ForwardedAnswer answer)
+    {
+        ArgumentNullException.ThrowIfNull(answer);
+        _reply(answer);
+    }
+
+    public void Fail(ErrorCode code, string message) => Reply(ForwardedAnswers.Failed(code, message));
+}

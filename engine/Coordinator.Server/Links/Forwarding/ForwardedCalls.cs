@@ -1,0 +1,120 @@
+using System.Collections.Concurrent;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// Processes the requests that the other silo has forwarded over one link. No request is in progress after
+/// <see cref="EndAsync"/> completes.
+/// </summary>
+internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, string silo)
+{
+    // Responses up to this size bypass the send queue's limit. Their number is bounded by the number of requests.
+    private const int SmallBytesMax = 4096;
+
+    private readonly ConcurrentDictionary<long, (CancellationTokenSource Abandoned, Task Work)> _open = new();
+    private readonly ForwardLimits _limits = new(context.Options);
+
+    /// <summary>Starts processing a request.</summary>
+    /// <returns>Null on success, otherwise a protocol error that makes the link unusable.</returns>
+    public string? Begin(long id, ForwardedRequest request)
+    {
+        if (request.RequestCase == ForwardedRequest.RequestOneofCase.None)
+        {
+            Reply(id, ForwardedAnswers.Failed(ErrorCode.InvalidRequest, "This server does not support the forwarded request type."));
+            return null;
+        }
+        bool waits = ForwardLimits.Waits(request);
+        if (!_limits.TryEnter(waits))
+        {
+            Reply(id, ForwardedAnswers.Failed(ErrorCode.Overloaded, "Too many forwarded requests are pending."));
+            return null;
+        }
+        CancellationTokenSource abandoned = new();
+        TaskCompletionSource work = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        if (!_open.TryAdd(id, (abandoned, work.Task)))
+        {
+            abandoned.Dispose();
+            _limits.Leave(waits);
+            return $"Two pending requests have the same correlation id {id}.";
+        }
+        ForwardedCall call = new(silo, request, answer => Reply(id, answer), abandoned.Token);
+        _ = Task.Run(() => WorkAsync(id, call, waits, work));
+        return null;
+    }
+
+    public void Abandon(long id)
+    {
+        if (_open.TryGetValue(id, out (CancellationTokenSource Abandoned, Task) open))
+            Cancel(open.Abandoned);
+    }
+
+    public async Task EndAsync()
+    {
+        foreach ((CancellationTokenSource abandoned, _) in _open.Values)
+            Cancel(abandoned);
+        await Task.WhenAll(_open.Values.Select(open => open.Work));
+    }
+
+    private async Task WorkAsync(long id, ForwardedCall call, bool waits, TaskCompletionSource work)
+    {
+        try
+        {
+            await context.Handlers.Answer(call);
+        }
+        catch (OperationCanceledException) when (call.Abandoned.IsCancellationRequested)
+        {
+            // The caller no longer waits for a response.
+        }
+        catch (Exception e)
+        {
+            context.Log.ForwardedFailed(e, silo);
+            call.Fail(ErrorCode.OutcomeUnknown, "The request failed with an internal error on the server that it was forwarded to.");
+        }
+        finally
+        {
+            if (_open.TryRemove(id, out (CancellationTokenSource Abandoned, Task) open))
+                open.Abandoned.Dispose();
+            _limits.Leave(waits);
+            work.SetResult();
+        }
+    }
+
+    /// <summary>
+    /// Sends a response. A response is always sent, because the caller would otherwise wait indefinitely.
+    /// </summary>
+    /// <remarks>
+    /// A large response that does not fit in the send queue is replaced by OutcomeUnknown, which prompts a retry. It
+    /// therefore affects neither small responses, such as grants and keep-alives, nor the link, which also carries Raft
+    /// messages.
+    /// </remarks>
+    private void Reply(long id, ForwardedAnswer answer)
+    {
+        int bytes = answer.CalculateSize();
+        if (bytes > context.Options.FrameBytesMax / 2)
+        {
+            // A retry would not help. Unless the request was a read, it has been applied.
+            answer = ForwardedAnswers.Failed(
+                answer.Query is null ? ErrorCode.OutcomeUnknown : ErrorCode.AnswerTooLarge, "The response is too large to return over the link between the servers.");
+            bytes = 0;
+        }
+        LinkFrame frame = new() { CorrelationId = id, Answer = answer };
+        if (outbox.TryForward(frame))
+            return;
+        if (bytes > SmallBytesMax)
+            frame.Answer = ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, "The response was dropped because the send queue between the servers is full.");
+        outbox.Send(frame);
+    }
+
+    private static void Cancel(CancellationTokenSource abandoned)
+    {
+        try
+        {
+            abandoned.Cancel();
+        }
+        catch (ObjectDisposedException)
+        {
+            // The request completed concurrently.
+        }
+    }
+}

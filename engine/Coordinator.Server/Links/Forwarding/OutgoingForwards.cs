@@ -1,0 +1,115 @@
+using System.Runtime.CompilerServices;
+using System.Threading.Channels;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>Tracks the pending requests that this silo has forwarded over one link.</summary>
+/// <remarks>
+/// Each request ends exactly once: with its final response, when its caller cancels, or with an error when the link is
+/// lost. No request is ever sent twice (rule 15).
+/// </remarks>
+internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, string silo)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<long, Channel<ForwardedAnswer>> _open = [];
+    private readonly ForwardLimits _limits = new(options);
+    private long _lastId;
+    private bool _lost;
+
+    /// <summary>Sends the request and yields its responses as they arrive.</summary>
+    public async IAsyncEnumerable<ForwardedAnswer> AskAsync(
+        ForwardedRequest request, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        Channel<ForwardedAnswer> answers = Channel.CreateBounded<ForwardedAnswer>(options.UnreadAnswersMax + 1);
+        bool waits = ForwardLimits.Waits(request);
+        if (!_limits.TryEnter(waits))
+        {
+            yield return ForwardedAnswers.Failed(ErrorCode.Overloaded, $"Too many requests to server {silo} are pending.");
+            yield break;
+        }
+        long id = 0;
+        try
+        {
+            if (!TryOpen(answers, out id))
+            {
+                yield return NotReached(silo);
+                yield break;
+            }
+            if (!outbox.TryForward(new LinkFrame { CorrelationId = id, Request = request }))
+            {
+                Close(id);
+                yield return NotSent();
+                yield break;
+            }
+            await foreach (ForwardedAnswer answer in answers.Reader.ReadAllAsync(abandoned))
+                yield return answer;
+        }
+        finally
+        {
+            if (Close(id))
+                outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
+            _limits.Leave(waits);
+        }
+    }
+
+    /// <summary>Delivers a received response. A response to a request that is no longer pending is dropped.</summary>
+    public void AnswerReceived(long id, ForwardedAnswer answer)
+    {
+        Channel<ForwardedAnswer>? answers;
+        lock (_lock)
+        {
+            if (!_open.TryGetValue(id, out answers))
+                return;
+        }
+        bool overflows = answers.Reader.Count >= options.UnreadAnswersMax;
+        answers.Writer.TryWrite(overflows
+            ? ForwardedAnswers.Failed(ErrorCode.Overloaded, "The caller is not reading the responses fast enough.")
+            : answer);
+        if (!overflows && !answer.Last)
+            return;
+        if (Close(id) && overflows)
+            outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
+        answers.Writer.TryComplete();
+    }
+
+    public void FailAll()
+    {
+        Channel<ForwardedAnswer>[] open;
+        lock (_lock)
+        {
+            _lost = true;
+            open = [.. _open.Values];
+            _open.Clear();
+        }
+        foreach (Channel<ForwardedAnswer> answers in open)
+        {
+            answers.Writer.TryWrite(ForwardedAnswers.Failed(
+                ErrorCode.OutcomeUnknown, $"The link to server {silo} was lost before the response arrived."));
+            answers.Writer.TryComplete();
+        }
+    }
+
+    public static ForwardedAnswer NotReached(string silo) =>
+        ForwardedAnswers.Failed(ErrorCode.NoQuorum, $"Server {silo} is unreachable. The request was not sent.");
+
+    /// <summary>Registers a pending request.</summary>
+    /// <returns>False if the link is lost.</returns>
+    private bool TryOpen(Channel<ForwardedAnswer> answers, out long id)
+    {
+        lock (_lock)
+        {
+            id = ++_lastId;
+            return !_lost && _open.TryAdd(id, answers);
+        }
+    }
+
+    private ForwardedAnswer NotSent() =>
+        ForwardedAnswers.Failed(ErrorCode.Overloaded, $"The request was not sent because the send queue for server {silo} is full.");
+
+    private bool Close(long id)
+    {
+        lock (_lock)
+            return _open.Remove(id);
+    }
+}

@@ -1,0 +1,16 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+using Google.Protobuf;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// The result of a successful handshake, in which the other side proved that it knows the cluster secret.
+/// </summary>
+internal sealed record HandshakeResult(
+    WebSocket Socket, string Silo, ByteString Process, LinkPurpose Purpose, LinkProofs Proofs, bool IsDialer)
+{
+    public LinkSocket OpenSocket() => IsDialer
+        ? new LinkSocket(Socket, Proofs.SealToListener(), Proofs.SealToDialer())
+        : new LinkSocket(Socket, Proofs.SealToDialer(), Proofs.SealToListener());
+}

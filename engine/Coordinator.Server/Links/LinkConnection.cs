@@ -1,0 +1,278 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+using Coordinator.Grains;
+using Coordinator.Replica;
+using Google.Protobuf;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// One open link, from its handshake until it closes. After <see cref="RunAsync"/> completes, its resources are
+/// released and it delivers no more messages.
+/// </summary>
+[SuppressMessage("Reliability", "CA1001", Justification = "It needs no disposal unless its wait handle is used.")]
+internal sealed class LinkConnection
+{
+    private const int ChecksPerPing = 2;
+    private const long ClockUsMax = 253_402_300_799_999_999; // The end of the year 9999, the maximum of DateTimeOffset.
+    private static readonly TimeSpan CloseGrace = TimeSpan.FromMilliseconds(500);
+
+    private readonly HandshakeResult _handshake;
+    private readonly LinkContext _context;
+    private readonly LinkCounters _counters;
+    private readonly LinkSocket _socket;
+    private readonly LinkOutbox _outbox;
+    private readonly ForwardedCalls _calls;
+    private readonly FrameDecoder<LinkFrame> _decoder;
+    private readonly SnapshotAssembler _snapshot;
+    private readonly SiloFactsUpdates _told = new();
+    private readonly ConcurrentDictionary<long, TaskCompletionSource> _asked = new();
+    private readonly CancellationTokenSource _aborted = new();
+    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _heard;
+    private int _checks;
+    private PingTime? _lastPing;
+    private (long Heard, long Sending) _seen;
+    private (int Silent, int Stuck) _failedChecks;
+    private string? _reason;
+
+    public LinkConnection(HandshakeResult handshake, LinkContext context, LinkCounters counters)
+    {
+        _handshake = handshake;
+        _context = context;
+        _counters = counters;
+        _socket = handshake.OpenSocket();
+        _outbox = new LinkOutbox(_socket, context, handshake.Silo, counters);
+        _calls = new ForwardedCalls(_outbox, context, handshake.Silo);
+        Forwards = new OutgoingForwards(_outbox, context.Options, handshake.Silo);
+        int frameBytesMax = context.Options.FrameBytesMax;
+        _decoder = FrameDecoder.ForLink(new ReassemblyLimits(frameBytesMax, (int)Math.Min(2L * frameBytesMax, int.MaxValue)));
+        _snapshot = new SnapshotAssembler(context.Options.SnapshotBytesMax);
+    }
+
+    public ByteString Process => _handshake.Process;
+
+    public OutgoingForwards Forwards { get; }
+
+    /// <summary>
+    /// Completes when this connection delivers no more messages and the host has been notified. The task never faults.
+    /// </summary>
+    public Task Ended => _ended.Task;
+
+    public bool TrySend(Envelope envelope) => _outbox.TrySend(envelope);
+
+    /// <summary>Sends the facts that have changed. This method is not thread-safe.</summary>
+    public void Tell(SiloFacts facts)
+    {
+        foreach (SiloFacts piece in _told.Next(facts))
+            _outbox.Send(new LinkFrame { Facts = piece });
+    }
+
+    /// <summary>Returns whether the other process responds to a ping on this connection within the timeout.</summary>
+    public async Task<bool> IsAliveAsync(TimeSpan patience)
+    {
+        TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        long number = _outbox.Ping(ping => _asked[ping] = answered);
+        Task first = await Task.WhenAny(answered.Task, _ended.Task, Task.Delay(patience, _context.Time));
+        _asked.TryRemove(number, out _);
+        return first == answered.Task;
+    }
+
+    public void Abort(string reason)
+    {
+        Interlocked.CompareExchange(ref _reason, reason, null);
+        _aborted.Cancel();
+    }
+
+    /// <summary>Sends the queued frames and then closes the connection.</summary>
+    public void Close()
+    {
+        Interlocked.CompareExchange(ref _reason, "This server closed the link.", null);
+        _outbox.Complete();
+        _aborted.CancelAfter(CloseGrace);
+    }
+
+    /// <summary>Delivers incoming messages until the connection closes.</summary>
+    /// <returns>The reason why it closed.</returns>
+    public async Task<string> RunAsync()
+    {
+        Task sending = SendAsync();
+        // All links share one timer, so the process wakes once for all of them.
+        var ticks = TickSource.Of(_context.Time, _context.Options.PingInterval / ChecksPerPing);
+        Action check = CheckLiveness;
+        ticks.Add(check);
+        try
+        {
+            string? problem = await ReadAsync();
+            Interlocked.CompareExchange(ref _reason, problem ?? "The other server closed the link.", null);
+        }
+        catch (Exception e) when (IsLost(e))
+        {
+            Interlocked.CompareExchange(ref _reason, e.Message, null);
+        }
+        finally
+        {
+            _aborted.Cancel();
+            _handshake.Socket.Abort();
+            await sending;
+            ticks.Remove(check);
+            _socket.Dispose();
+        }
+        return _reason!;
+    }
+
+    /// <summary>
+    /// Fails or cancels everything that was in flight. Call this once, after <see cref="RunAsync"/> has completed.
+    /// </summary>
+    public async Task FinishAsync()
+    {
+        try
+        {
+            Forwards.FailAll();
+            foreach (Envelope snapshot in _outbox.TakeUndelivered())
+                _context.Handlers.SnapshotFailed(snapshot);
+        }
+        finally
+        {
+            _ended.TrySetResult();
+        }
+        await _calls.EndAsync();
+    }
+
+    internal static bool IsLost(Exception e) =>
+        e is WebSocketException or OperationCanceledException or IOException or ObjectDisposedException;
+
+    private async Task SendAsync()
+    {
+        try
+        {
+            await _outbox.RunAsync(_aborted.Token);
+            await _handshake.Socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, _aborted.Token);
+        }
+        catch (Exception e) when (IsLost(e))
+        {
+            Abort(e.Message);
+        }
+    }
+
+    private async Task<string?> ReadAsync()
+    {
+        List<LinkFrame> frames = [];
+        while (true)
+        {
+            LinkRead read = await _socket.ReceiveAsync(_aborted.Token);
+            if (read.Problem is not null || read.Bytes.IsEmpty)
+                return read.Problem;
+            _counters.Received(read.Bytes.Length);
+            Interlocked.Increment(ref _heard);
+            FramingError? error = _decoder.Decode(read.Bytes.Span, frames);
+            foreach (LinkFrame frame in frames)
+            {
+                if (Handle(frame) is { } problem)
+                    return problem;
+            }
+            frames.Clear();
+            if (error is not null)
+                return error.Message;
+        }
+    }
+
+    /// <summary>Handles a frame.</summary>
+    /// <returns>Null on success, otherwise a protocol error that makes the link unusable.</returns>
+    private string? Handle(LinkFrame frame)
+    {
+        string? problem = null;
+        switch (frame.BodyCase)
+        {
+            case LinkFrame.BodyOneofCase.Envelope:
+                Deliver(EnvelopeCodec.FromWire(frame.Envelope, out string? refused), refused);
+                break;
+            case LinkFrame.BodyOneofCase.SnapshotBegin:
+                Deliver(_snapshot.Begin(frame.SnapshotBegin, out problem), null);
+                break;
+            case LinkFrame.BodyOneofCase.SnapshotChunk:
+                Deliver(_snapshot.Add(frame.SnapshotChunk, out problem), null);
+                break;
+            case LinkFrame.BodyOneofCase.Facts:
+                _context.Handlers.FactsReceived(_handshake.Silo, frame.Facts);
+                break;
+            case LinkFrame.BodyOneofCase.Request:
+                return _calls.Begin(frame.CorrelationId, frame.Request);
+            case LinkFrame.BodyOneofCase.Answer:
+                Forwards.AnswerReceived(frame.CorrelationId, frame.Answer);
+                break;
+            case LinkFrame.BodyOneofCase.Abandon:
+                _calls.Abandon(frame.CorrelationId);
+                break;
+            case LinkFrame.BodyOneofCase.Ping:
+                _outbox.Send(new LinkFrame { Pong = new LinkPing { Number = frame.Ping.Number, ClockUs = MicrosecondsOf(_context.Time.GetUtcNow()) } });
+                break;
+            case LinkFrame.BodyOneofCase.Pong:
+                PongReceived(frame.Pong.Number);
+                CompareClocks(frame.Pong);
+                break;
+            default:
+                return $"Unexpected {frame.BodyCase} frame on an open link.";
+        }
+        return problem;
+    }
+
+    // Skip an envelope that this version cannot read, instead of closing the link and losing the other messages.
+    private void Deliver(Envelope? envelope, string? refused)
+    {
+        if (envelope is not null)
+            _context.Handlers.Received(_handshake.Silo, envelope);
+        else if (refused is not null && _context.LogLimiter.Allows(_handshake.Silo, LinkProblem.BadEnvelope))
+            _context.Log.BadEnvelope(_handshake.Silo, refused);
+    }
+
+    private void PongReceived(long number)
+    {
+        _outbox.PongReceived(number);
+        if (_asked.TryRemove(number, out TaskCompletionSource? asked))
+            asked.TrySetResult();
+    }
+
+    private void CompareClocks(LinkPing pong)
+    {
+        if (pong.ClockUs is > 0 and <= ClockUsMax && _lastPing is { } ping && ping.Number == pong.Number)
+        {
+            _counters.ClocksCompared(ClockOffset.AtLeast(
+                ping.Sent, DateTimeOffset.UnixEpoch + TimeSpan.FromMicroseconds(pong.ClockUs), _context.Time.GetUtcNow()));
+        }
+    }
+
+    private static long MicrosecondsOf(DateTimeOffset time) => (time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+
+    // Count checks instead of elapsed time. After a pause of this process, data that arrived in the meantime is then
+    // read before the link is declared dead.
+    private void CheckLiveness()
+    {
+        bool wasSilent = !Exchange(ref _seen.Heard, Interlocked.Read(ref _heard));
+        bool isStuck = !Exchange(ref _seen.Sending, _outbox.MessageBeingSent) && _seen.Sending != 0;
+        _failedChecks = (wasSilent ? _failedChecks.Silent + 1 : 0, isStuck ? _failedChecks.Stuck + 1 : 0);
+        double checksMax = ChecksPerPing * (_context.Options.DeadAfter / _context.Options.PingInterval);
+        // One side's pings and their pongs show both sides that the other is alive.
+        if (++_checks % ChecksPerPing == 0 && (_handshake.IsDialer || _failedChecks.Silent >= ChecksPerPing || _outbox.AwaitsPong))
+            _outbox.Ping(number => Volatile.Write(ref _lastPing, new PingTime(number, _context.Time.GetUtcNow())));
+        // Abort on a separate task, because the checks of the other links run on the same timer.
+        if (_failedChecks.Silent >= checksMax)
+            _ = Task.Run(() => Abort($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s."));
+        else if (_failedChecks.Stuck >= checksMax)
+            _ = Task.Run(() => Abort($"A message could not be sent for {_context.Options.DeadAfter.TotalSeconds} s."));
+    }
+
+    private sealed record PingTime(long Number, DateTimeOffset Sent);
+
+    /// <summary>Stores a new value.</summary>
+    /// <returns>Whether the value changed.</returns>
+    private static bool Exchange(ref long last, long now)
+    {
+        bool changed = last != now;
+        last = now;
+        return changed;
+    }
+}

@@ -1,0 +1,57 @@
+using Coordinator.Contracts;
+using Coordinator.Replica;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>The callbacks through which a silo's links notify the host.</summary>
+/// <remarks>
+/// Callbacks run on the links' threads. For each remote silo, they run one at a time between <see cref="LinkUp"/> and
+/// <see cref="LinkLost"/>. A callback must not block, because that stalls the link.
+/// </remarks>
+public sealed record LinkHandlers
+{
+    /// <summary>
+    /// Gets the callback for a complete message, including a snapshot, from a peer on the given silo.
+    /// </summary>
+    public required Action<string, Envelope> Received { get; init; }
+
+    /// <summary>
+    /// Gets the callback that runs when a link opens, before anything is received from the given silo.
+    /// </summary>
+    public Action<string> LinkUp { get; init; } = _ => { };
+
+    /// <summary>
+    /// Gets the callback that runs as soon as a connection closes or is declared dead. Followers of a leader on that
+    /// silo then start a pre-vote (rule 26).
+    /// </summary>
+    public Action<string> LinkLost { get; init; } = _ => { };
+
+    /// <summary>
+    /// Gets the callback that runs when messages to the given silo were dropped because the queue was full or there is
+    /// no link.
+    /// </summary>
+    public Action<string> Unreachable { get; init; } = _ => { };
+
+    /// <summary>
+    /// Gets the callback for a snapshot that was not delivered. The host must notify the replica that sent it.
+    /// </summary>
+    public Action<Envelope> SnapshotFailed { get; init; } = _ => { };
+
+    public Action<string, SiloFacts> FactsReceived { get; init; } = (_, _) => { };
+
+    /// <summary>Gets the callback for a rejected handshake with the given silo.</summary>
+    /// <remarks>
+    /// Only rejections that are authenticated with the cluster secret are reported. After
+    /// <see cref="LinkRefusal.SiloIdTaken"/>, this process must stop (rule 27).
+    /// </remarks>
+    public Action<string, LinkRefusal, string> Refused { get; init; } = (_, _, _) => { };
+
+    /// <summary>
+    /// Gets the callback that processes a forwarded request. It runs independently of the link's read loop.
+    /// </summary>
+    public Func<ForwardedCall, Task> Answer { get; init; } = call =>
+    {
+        call.Fail(ErrorCode.UnknownPath, "This server does not accept forwarded requests.");
+        return Task.CompletedTask;
+    };
+}

@@ -1,0 +1,107 @@
+using System.Buffers.Binary;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+using Google.Protobuf;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// A queue of frames of one kind, which are sent in order. A large frame is fragmented, and the next frame waits for
+/// its last fragment, because a follower rejects appends that arrive out of order. This type is not thread-safe.
+/// </summary>
+internal sealed class FrameLane
+{
+    private readonly Queue<(LinkFrame Frame, int Bytes)> _waiting = new();
+    private readonly int _lane;
+    private readonly int _lanes;
+    private long _bulky;
+    private byte[]? _underWay;
+    private int _sent;
+
+    /// <summary>Creates a lane.</summary>
+    /// <param name="lane">
+    /// This lane's index among <paramref name="lanes"/>, which keeps the fragment ids of the lanes distinct.
+    /// </param>
+    public FrameLane(int lane, int lanes)
+    {
+        _lane = lane;
+        _lanes = lanes;
+    }
+
+    public bool IsEmpty => _waiting.Count == 0;
+
+    public void Add(LinkFrame frame, int bytes) => _waiting.Enqueue((frame, bytes));
+
+    /// <summary>Fills <paramref name="room"/> with as many small frames and fragments of large frames as fit.</summary>
+    /// <param name="finished">Called with each completely written frame and its size.</param>
+    public int Write(Span<byte> room, Action<LinkFrame, int> finished)
+    {
+        int written = 0;
+        while (_waiting.TryPeek(out (LinkFrame Frame, int Bytes) next))
+        {
+            Span<byte> left = room[written..];
+            int count = next.Bytes > LinkLimits.SmallFrameBytesMax
+                ? WritePiece(next.Frame, left)
+                : WriteFrame(next.Frame, next.Bytes, left);
+            if (count == 0)
+                break;
+            written += count;
+            if (_underWay is not null)
+                continue;
+            _waiting.Dequeue();
+            finished(next.Frame, next.Bytes);
+        }
+        return written;
+    }
+
+    /// <summary>Writes one whole frame.</summary>
+    /// <returns>The number of bytes written, or 0 if the frame does not fit.</returns>
+    public static int WriteFrame(LinkFrame frame, int bytes, Span<byte> room)
+    {
+        int whole = FrameLimits.HeaderBytes + bytes;
+        if (room.Length < whole)
+            return 0;
+        BinaryPrimitives.WriteInt32LittleEndian(room, bytes);
+        frame.WriteTo(room.Slice(FrameLimits.HeaderBytes, bytes));
+        return whole;
+    }
+
+    /// <summary>
+    /// Returns how many of the <paramref name="remaining"/> bytes go into the next fragment, or 0 to wait for a message
+    /// with more room.
+    /// </summary>
+    public static int PieceBytes(long remaining, int room)
+    {
+        int fits = Math.Min(room, LinkLimits.BulkShareBytes) - LinkLimits.PieceOverheadBytes;
+        if (fits >= remaining)
+            return (int)remaining;
+        return room < LinkLimits.PieceRoomMin ? 0 : fits;
+    }
+
+    private int WritePiece(LinkFrame bulky, Span<byte> room)
+    {
+        if (_underWay is null)
+        {
+            _underWay = bulky.ToByteArray();
+            _sent = 0;
+            _bulky++;
+        }
+        int count = PieceBytes(_underWay.Length - _sent, room.Length);
+        if (count <= 0)
+            return 0;
+        bool last = _sent + count == _underWay.Length;
+        LinkFrame piece = new()
+        {
+            Fragment = new Fragment
+            {
+                Id = (_bulky * _lanes) + _lane,
+                Last = last,
+                Data = UnsafeByteOperations.UnsafeWrap(_underWay.AsMemory(_sent, count)),
+            },
+        };
+        _sent += count;
+        if (last)
+            _underWay = null;
+        return WriteFrame(piece, piece.CalculateSize(), room);
+    }
+}

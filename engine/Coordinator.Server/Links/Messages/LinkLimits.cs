@@ -1,0 +1,35 @@
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// The size limits of a link. A fragment of a large frame and any small frame always fit in one message together.
+/// </summary>
+internal static class LinkLimits
+{
+    public const int ProtocolVersion = 1;
+
+    public const int ProcessBytes = 16;
+    public const int ChallengeBytes = 32;
+
+    /// <summary>The maximum size of a message from a caller that has not authenticated yet.</summary>
+    public const int HandshakeMessageBytesMax = 4096;
+
+    /// <summary>The space for frames in one message, excluding its HMAC.</summary>
+    public const int MessageFramesBytesMax = Limits.MessageBytesMax - LinkHmac.Bytes;
+
+    /// <summary>The share of a message that is reserved for the bulk lanes, including headers.</summary>
+    public const int BulkShareBytes = MessageFramesBytesMax / 2;
+
+    /// <summary>A larger frame is fragmented.</summary>
+    public const int SmallFrameBytesMax = BulkShareBytes - FrameLimits.HeaderBytes;
+
+    /// <summary>The bytes that a fragment needs for its header, tags, id and lengths.</summary>
+    public const int PieceOverheadBytes = FrameLimits.HeaderBytes + 32;
+
+    /// <summary>
+    /// A smaller space at the end of a message stays empty, because such a small fragment is not worth its overhead.
+    /// </summary>
+    public const int PieceRoomMin = 4096;
+}

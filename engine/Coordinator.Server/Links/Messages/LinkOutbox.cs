@@ -1,0 +1,218 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Raft;
+using Coordinator.Replica;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>
+/// The send queue of one link. Any thread can add a message without blocking, and a single loop packs the messages into
+/// WebSocket messages. The queued bytes, messages and snapshots never exceed the limits in the options.
+/// </summary>
+internal sealed class LinkOutbox
+{
+    private readonly LinkSocket _socket;
+    private readonly LinkContext _context;
+    private readonly string _silo;
+    private readonly LinkCounters _counters;
+    private readonly Channel<OutgoingItem> _waiting =
+        Channel.CreateUnbounded<OutgoingItem>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly ConcurrentQueue<(Envelope Snapshot, long Ping)> _unconfirmed = new();
+    private readonly LinkLanes _lanes;
+    private long _peerBytes;
+    private int _peerMessages;
+    private long _forwardBytes;
+    private int _snapshots;
+    private long _lastPing;
+    private long _sending;
+
+    public LinkOutbox(LinkSocket socket, LinkContext context, string silo, LinkCounters counters)
+    {
+        _socket = socket;
+        _context = context;
+        _silo = silo;
+        _counters = counters;
+        _lanes = new LinkLanes { FrameWritten = FrameWritten, SnapshotWritten = SnapshotWritten };
+    }
+
+    /// <summary>The sequence number of the WebSocket message that is being sent, or 0 if none is.</summary>
+    public long MessageBeingSent => Interlocked.Read(ref _sending);
+
+    /// <summary>Queues a peer message.</summary>
+    /// <returns>False if the queue is full or the link is lost.</returns>
+    public bool TrySend(Envelope envelope)
+    {
+        if (envelope.Message.Type == MessageType.Snap)
+            return TrySendSnapshot(envelope);
+        OutgoingItem.PeerMessage item = OutgoingItem.Of(envelope);
+        bool fits = Interlocked.Add(ref _peerBytes, item.CountedBytes) <= _context.Options.OutgoingBytesMax;
+        fits &= Interlocked.Increment(ref _peerMessages) <= _context.Options.OutgoingMessagesMax;
+        if (fits && _waiting.Writer.TryWrite(item))
+            return true;
+        Interlocked.Add(ref _peerBytes, -item.CountedBytes);
+        Interlocked.Decrement(ref _peerMessages);
+        return false;
+    }
+
+    /// <summary>Queues a forwarded request or its response.</summary>
+    /// <returns>False if the queue is full, the frame is too large or the link is lost.</returns>
+    public bool TryForward(LinkFrame frame)
+    {
+        int bytes = frame.CalculateSize();
+        if (bytes > _context.Options.FrameBytesMax)
+            return false;
+        if (Interlocked.Add(ref _forwardBytes, bytes) <= _context.Options.OutgoingBytesMax
+            && _waiting.Writer.TryWrite(new OutgoingItem.ForwardedFrame(frame, bytes)))
+        {
+            return true;
+        }
+
+        Interlocked.Add(ref _forwardBytes, -bytes);
+        return false;
+    }
+
+    public void Send(LinkFrame own) => _waiting.Writer.TryWrite(new OutgoingItem.ControlFrame(own));
+
+    /// <summary>Queues a ping.</summary>
+    /// <param name="numbered">Called with the ping's number before the ping is sent.</param>
+    public long Ping(Action<long>? numbered = null)
+    {
+        long number = Interlocked.Increment(ref _lastPing);
+        numbered?.Invoke(number);
+        Send(new LinkFrame { Ping = new LinkPing { Number = number } });
+        return number;
+    }
+
+    /// <summary>Whether a snapshot was sent and no later ping has been acknowledged yet.</summary>
+    public bool AwaitsPong => !_unconfirmed.IsEmpty;
+
+    /// <summary>Records a pong, which confirms that everything sent before its ping has arrived.</summary>
+    public void PongReceived(long number)
+    {
+        while (_unconfirmed.TryPeek(out (Envelope, long Ping) oldest) && oldest.Ping < number)
+            _unconfirmed.TryDequeue(out _);
+    }
+
+    /// <summary>Stops accepting messages. Messages that are already queued are still sent.</summary>
+    public void Complete() => _waiting.Writer.TryComplete();
+
+    /// <summary>Runs the send loop until the queue is empty after <see cref="Complete"/>.</summary>
+    /// <exception cref="System.Net.WebSockets.WebSocketException">The connection is lost.</exception>
+    public async Task RunAsync(CancellationToken aborted)
+    {
+        long message = 0;
+        while (await _waiting.Reader.WaitToReadAsync(aborted))
+        {
+            while (FillMessage() is var written and > 0)
+            {
+                Interlocked.Exchange(ref _sending, ++message);
+                await _socket.SendAsync(written, aborted);
+                Interlocked.Exchange(ref _sending, 0);
+                _counters.Sent(written);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns the snapshots whose delivery is not confirmed. Call this once, after the send loop has ended.
+    /// </summary>
+    public List<Envelope> TakeUndelivered()
+    {
+        Complete();
+        List<Envelope> lost = [.. _unconfirmed.Select(sent => sent.Snapshot), .. _lanes.Snapshots];
+        while (_waiting.Reader.TryRead(out OutgoingItem? item))
+        {
+            if (item is OutgoingItem.Snapshot snapshot)
+                lost.Add(snapshot.Envelope);
+        }
+        return lost;
+    }
+
+    private bool TrySendSnapshot(Envelope envelope)
+    {
+        int bytes = envelope.Message.Snapshot!.Data.Length;
+        bool isTooLarge = bytes > _context.Options.SnapshotBytesMax;
+        if (isTooLarge && _context.LogLimiter.Allows(_silo, LinkProblem.MessageTooLarge))
+            _context.Log.MessageTooLarge(_silo, bytes, _context.Options.SnapshotBytesMax);
+        bool fits = Interlocked.Increment(ref _snapshots) <= _context.Options.SnapshotsWaitingMax;
+        if (fits && !isTooLarge && _waiting.Writer.TryWrite(new OutgoingItem.Snapshot(envelope)))
+        {
+            return true;
+        }
+
+        Interlocked.Decrement(ref _snapshots);
+        return false;
+    }
+
+    private int FillMessage()
+    {
+        while (_waiting.Reader.TryRead(out OutgoingItem? item))
+            Take(item);
+        return _lanes.WriteMessage(_socket.OutgoingFrames);
+    }
+
+    private void Take(OutgoingItem item)
+    {
+        switch (item)
+        {
+            case OutgoingItem.PeerMessage(Envelope envelope, long counted):
+                LinkFrame frame = new() { Envelope = EnvelopeCodec.ToWire(envelope) };
+                int bytes = frame.CalculateSize();
+                Interlocked.Add(ref _peerBytes, bytes - counted);
+                if (bytes <= _context.Options.FrameBytesMax)
+                    _lanes.Add(frame, bytes);
+                else
+                    DropTooLarge(frame, bytes);
+                break;
+            case OutgoingItem.Snapshot(Envelope snapshot):
+                if (_lanes.Add(snapshot) is { } givenUp)
+                    SnapshotGivenUp(givenUp, replaced: givenUp != snapshot);
+                break;
+            case OutgoingItem.ForwardedFrame(LinkFrame request, int size):
+                _lanes.Add(request, size);
+                break;
+            case OutgoingItem.ControlFrame(LinkFrame own):
+                _lanes.Add(own, own.CalculateSize());
+                break;
+        }
+    }
+
+    private void DropTooLarge(LinkFrame frame, int bytes)
+    {
+        FrameWritten(frame, bytes);
+        if (_context.LogLimiter.Allows(_silo, LinkProblem.MessageTooLarge))
+            _context.Log.MessageTooLarge(_silo, bytes, _context.Options.FrameBytesMax);
+        _context.Handlers.Unreachable(_silo);
+    }
+
+    // Report only a replaced snapshot. If the new snapshot is dropped instead, one of the same term is in flight and
+    // will get a response.
+    private void SnapshotGivenUp(Envelope snapshot, bool replaced)
+    {
+        Interlocked.Decrement(ref _snapshots);
+        if (replaced)
+            _context.Handlers.SnapshotFailed(snapshot);
+    }
+
+    private void FrameWritten(LinkFrame frame, int bytes)
+    {
+        if (frame.BodyCase == LinkFrame.BodyOneofCase.Envelope)
+        {
+            Interlocked.Add(ref _peerBytes, -bytes);
+            Interlocked.Decrement(ref _peerMessages);
+        }
+        else if (frame.BodyCase is LinkFrame.BodyOneofCase.Request or LinkFrame.BodyOneofCase.Answer)
+        {
+            Interlocked.Add(ref _forwardBytes, -bytes);
+        }
+    }
+
+    // The bytes may still be in a buffer, so the snapshot counts as in flight until a later ping is acknowledged.
+    private void SnapshotWritten(Envelope snapshot)
+    {
+        Interlocked.Decrement(ref _snapshots);
+        _unconfirmed.Enqueue((snapshot, Interlocked.Read(ref _lastPing)));
+    }
+}

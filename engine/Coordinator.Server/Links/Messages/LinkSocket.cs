@@ -1,0 +1,68 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+
+namespace Coordinator.Silo.Links;
+
+/// <summary>The result of reading a message: its frames, no bytes if the connection closed, or an error.</summary>
+internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);
+
+/// <summary>
+/// Sends and receives HMAC-authenticated messages on a WebSocket, with one buffer per direction. Every returned message
+/// was sent unmodified by the silo that authenticated in this link's handshake.
+/// </summary>
+internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac incoming) : IDisposable
+{
+    private readonly byte[] _outgoing = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
+    private readonly byte[] _incoming = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
+
+    /// <summary>The buffer for the frames of the next message.</summary>
+    public Span<byte> OutgoingFrames => _outgoing.AsSpan(0, LinkLimits.MessageFramesBytesMax);
+
+    /// <summary>Sends the next message.</summary>
+    /// <param name="count">The number of bytes in <see cref="OutgoingFrames"/>.</param>
+    public ValueTask SendAsync(int count, CancellationToken aborted)
+    {
+        outgoing.Write(_outgoing.AsSpan(0, count), _outgoing.AsSpan(count, LinkHmac.Bytes));
+        return socket.SendAsync(_outgoing.AsMemory(0, count + LinkHmac.Bytes), WebSocketMessageType.Binary,
+            WebSocketMessageFlags.EndOfMessage, aborted);
+    }
+
+    /// <summary>Receives and verifies a message.</summary>
+    /// <returns>The frames, which are valid until the next call.</returns>
+    public async ValueTask<LinkRead> ReceiveAsync(CancellationToken aborted)
+    {
+        LinkRead read = await ReceiveAsync(socket, _incoming, aborted);
+        if (read.Problem is not null || read.Bytes.IsEmpty)
+            return read;
+        int frames = read.Bytes.Length - LinkHmac.Bytes;
+        return frames > 0 && incoming.Matches(read.Bytes.Span[..frames], read.Bytes.Span[frames..])
+            ? new LinkRead(read.Bytes[..frames], null)
+            : new LinkRead(default, "A message failed HMAC verification. It was modified in transit or is out of sequence.");
+    }
+
+    /// <summary>Reads one message, which must fit in the buffer.</summary>
+    public static async ValueTask<LinkRead> ReceiveAsync(
+        WebSocket socket, Memory<byte> buffer, CancellationToken aborted)
+    {
+        int count = 0;
+        while (true)
+        {
+            ValueWebSocketReceiveResult received = await socket.ReceiveAsync(buffer[count..], aborted);
+            if (received.MessageType == WebSocketMessageType.Close)
+                return default;
+            if (received.MessageType != WebSocketMessageType.Binary)
+                return new LinkRead(default, "Received a text message, but messages must be binary.");
+            count += received.Count;
+            if (received.EndOfMessage)
+                return count > 0 ? new LinkRead(buffer[..count], null) : new LinkRead(default, "Received an empty message.");
+            if (count == buffer.Length)
+                return new LinkRead(default, $"A message exceeds the limit of {buffer.Length} bytes.");
+        }
+    }
+
+    public void Dispose()
+    {
+        outgoing.Dispose();
+        incoming.Dispose();
+    }
+}

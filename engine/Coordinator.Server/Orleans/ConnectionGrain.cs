@@ -1,0 +1,157 @@
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Orleans;
+using Coordinator.Grains.Orleans;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Wire;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Concurrency;
+using Orleans.Placement;
+using Orleans.Runtime;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>
+/// The silo's end of a client connection over grain calls, placed in the client's own silo if possible and served like
+/// any native connection.
+/// </summary>
+/// <remarks>
+/// A client that stops polling is disconnected, and its pending requests are abandoned. The grain never migrates,
+/// because pending requests cannot move with it.
+/// </remarks>
+[SuppressMessage("Reliability", "CA1001", Justification = "OnDeactivateAsync disposes of it.")]
+[Reentrant]
+[Immovable]
+[PreferLocalPlacement]
+[GrainType("coordinator.connection")]
+internal sealed class ConnectionGrain(
+    OrleansGroups groups, IOptions<HttpInterfaceOptions> options, SiloEnding ending,
+    ILoggerFactory logs)
+    : Grain, IConnectionGrain
+{
+    private static readonly TimeSpan PollPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(20);
+
+    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly GrainCallWebSocket _socket = new();
+
+    // A stopping silo waits for all pending grain calls, so polls must end when it stops.
+    private readonly CancellationTokenSource _stopping =
+        CancellationTokenSource.CreateLinkedTokenSource(ending.Token);
+    private Task? _running;
+    private ITimer? _watch;
+    private long _sent;
+    private long _received;
+    private int _polls;
+    private long _polledAt;
+
+    public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync();
+        if (_watch is not null)
+            await _watch.DisposeAsync();
+        if (_running is { } running)
+            await running.WaitAsync(cancellationToken);
+        _socket.Dispose();
+        // This source is linked to the silo's token, which outlives the grain.
+        _stopping.Dispose();
+    }
+
+    public async Task SendAsync(long number, byte[] message)
+    {
+        Check(number, ref _sent);
+        _running ??= Open();
+        await _socket.WriteFromClientAsync(message);
+    }
+
+    public async Task<byte[]?> ReceiveAsync(long number)
+    {
+        // The client may poll before its first message has arrived.
+        if (number != _received)
+            throw Broken(number, _received);
+        _polls++;
+        try
+        {
+            // Do not cancel this when the silo stops. The connection then sends a goodbye message and closes.
+            byte[]? message = await _socket.ReadForClientAsync(PollPatience, _time);
+            if (message is not null)
+                _received++;
+            return message;
+        }
+        finally
+        {
+            _polls--;
+            _polledAt = _time.GetTimestamp();
+        }
+    }
+
+    public Task CloseAsync()
+    {
+        _socket.CompleteInput();
+        // The connection was never opened, so nothing else would end a pending poll.
+        if (_running is null)
+            _socket.Abort();
+        DeactivateOnIdle();
+        return Task.CompletedTask;
+    }
+
+    private Task Open()
+    {
+        _polledAt = _time.GetTimestamp();
+        _watch = _time.CreateTimer(_ => GiveUpIfSilent(), null, SilenceMax / 4, SilenceMax / 4);
+        string id = this.GetPrimaryKey().ToString();
+        // The connection outlives this call, so run it outside the grain's scheduler and the call's execution context.
+        using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
+        return Task.Run(() => RunAsync(id));
+    }
+
+    private async Task RunAsync(string id)
+    {
+        ILogger logger = logs.CreateLogger("Coordinator.Silo.Orleans");
+        try
+        {
+            Guid clusterId = await groups.Founded.WaitAsync(_stopping.Token);
+            var welcome = new Welcome
+            {
+                ClusterId = clusterId.ToString(),
+                Groups = groups.Gateways.Count,
+                SiloId = id,
+                ProtocolVersion = Limits.ProtocolVersion,
+            };
+            WireSettings settings = new(new CheckedGateway(groups.Gateways, options.Value, logger), welcome, options.Value, _time, logger);
+            using WireConnection connection = new(_socket, settings, id, Caller.Orleans);
+            await connection.RunAsync(_stopping.Token);
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The silo stopped before the cluster was bootstrapped.
+        }
+        catch (Exception e)
+        {
+            logger.WireFailed(e, id);
+        }
+        finally
+        {
+            _socket.Abort();
+        }
+    }
+
+    /// <summary>Closes the connection of a dead client. A live client always has a poll pending.</summary>
+    private void GiveUpIfSilent()
+    {
+        if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > SilenceMax)
+            _socket.Abort();
+    }
+
+    private static void Check(long number, ref long expected)
+    {
+        if (number != expected)
+            throw Broken(number, expected);
+        expected++;
+    }
+
+    private static InvalidOperationException Broken(long number, long expected) =>
+        new($"Received message {number}, but the connection expected message {expected}. A message was lost, or the silo that hosted the connection failed.");
+}

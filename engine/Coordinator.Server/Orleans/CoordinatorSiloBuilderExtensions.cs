@@ -1,0 +1,45 @@
+using Coordinator.Client;
+using Coordinator.Client.Orleans;
+using Coordinator.Grains.Orleans;
+using Coordinator.Silo.Http;
+using Orleans;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Serialization;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>Provides extension methods that add Coordinator to an Orleans silo.</summary>
+public static class CoordinatorSiloBuilderExtensions
+{
+    /// <summary>
+    /// Runs Coordinator peers in this silo and serves grains and Orleans clients through grain calls.
+    /// </summary>
+    /// <remarks>
+    /// Use the same options on every silo that calls this method. It registers <see cref="CoordinatorClient"/> as a
+    /// service unless the application has already registered one. To serve HTTP and native clients too, call
+    /// <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> in the application's pipeline with the list of
+    /// <see cref="Grains.GroupGateway"/> that this method registers.
+    /// </remarks>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="options">The options of the groups.</param>
+    /// <returns>The silo builder, for chaining.</returns>
+    public static ISiloBuilder UseCoordinator(this ISiloBuilder builder, OrleansGroupOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentNullException.ThrowIfNull(options);
+        builder.Services.AddInterfaces();
+        builder.Services.AddSingleton<ITypeConverter, MovedTypes>();
+        builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(FormerTypeNames.Write);
+        builder.Services.AddSingleton<SiloEnding>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloEnding>());
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyReport>();
+        if (builder.Services.All(service => service.ServiceType != typeof(CoordinatorClient)))
+        {
+            builder.Services.AddSingleton<ClientOfSilo>();
+            builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
+        }
+        return builder.AddOrleansGroup(options);
+    }
+}

@@ -1,0 +1,122 @@
+using System.Net;
+using Coordinator.Grains.Orleans;
+using Coordinator.Installation;
+using Orleans;
+using Orleans.Runtime;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>
+/// Runs before Orleans reads the membership table. It declares silos dead that are listed as active but have exited,
+/// and checks that this silo and the live silos can reach each other.
+/// </summary>
+internal sealed partial class DeadSiloCleanup(
+    IMembershipTable table, SiloSigns signs, ILocalSiloDetails own, PreviousSilo previous, TimeProvider time, ILoggerFactory loggers)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    private const int Attempts = 5;
+
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Far longer than a process takes to exit after it stops listening.</summary>
+    private static readonly TimeSpan EndMax = TimeSpan.FromSeconds(5);
+
+    private readonly ILogger _logger = loggers.CreateLogger("Coordinator");
+
+    /// <summary>
+    /// Subscribes at a stage in which this silo is listening but has not read the membership table yet.
+    /// </summary>
+    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
+        nameof(DeadSiloCleanup), ServiceLifecycleStage.RuntimeServices, DeclareAsync, _ => Task.CompletedTask);
+
+    private async Task DeclareAsync(CancellationToken cancellationToken)
+    {
+        await table.InitializeMembershipTableAsync(true, cancellationToken);
+        MembershipTableData listed = await table.ReadAllAsync(cancellationToken);
+        SiloAddress[] active = [.. listed.Members.Select(member => member.Item1)
+            .Where(member => member.Status == SiloStatus.Active && !member.SiloAddress.Equals(own.SiloAddress))
+            .Select(member => member.SiloAddress)];
+        SiloAddress? before = previous.Find(own.SiloAddress);
+        bool[] isDead = await Task.WhenAll(active.Select(async silo => silo.Equals(before) || await IsDeadAsync(silo, cancellationToken)));
+        bool areDeclared = true;
+        foreach (SiloAddress dead in active.Zip(isDead).Where(silo => silo.Second).Select(silo => silo.First))
+            areDeclared &= await DeclareAsync(dead, cancellationToken);
+        // Record this silo only after the cleanup, so that the next start repeats the cleanup if this process dies
+        // first.
+        if (areDeclared)
+            previous.Replace(own.SiloAddress);
+    }
+
+    /// <summary>Marks a silo as dead, and retries if another silo changes the table concurrently.</summary>
+    /// <returns>False if every attempt conflicted.</returns>
+    private async Task<bool> DeclareAsync(SiloAddress dead, CancellationToken cancellationToken)
+    {
+        for (int attempt = 0; attempt < Attempts; attempt++)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            MembershipTableData listed = await table.ReadAllAsync(cancellationToken);
+            if (listed.TryGet(dead) is not { Item1: { Status: not SiloStatus.Dead } entry, Item2: var tag })
+                return true;
+            entry.AddSuspector(own.SiloAddress, time.GetUtcNow().UtcDateTime);
+            entry.Status = SiloStatus.Dead;
+            if (!await table.UpdateRowAsync(entry, tag, listed.Version.Next(), cancellationToken))
+                continue;
+            SiloFoundDead(_logger, dead.ToString());
+            return true;
+        }
+        return false;
+    }
+
+    /// <summary>Monitors a silo that rejects connections until its state is certain.</summary>
+    /// <returns>
+    /// True if the silo is dead. False if it is reachable, is unresponsive (which Orleans detects) or is no longer a
+    /// member.
+    /// </returns>
+    /// <exception cref="StartupException">
+    /// The silo is alive, but one of the two silos cannot reach the other.
+    /// </exception>
+    private async Task<bool> IsDeadAsync(SiloAddress silo, CancellationToken cancellationToken)
+    {
+        for (long startedAt = time.GetTimestamp(); ; await Task.Delay(LookInterval, time, cancellationToken))
+        {
+            if (signs.HasEnded(silo) == true)
+                return true;
+            // Do not probe this silo's own endpoint, because the probe would reach this silo.
+            if (!silo.Endpoint.Equals(own.SiloAddress.Endpoint) && !await SiloEndpoint.IsDesertedAsync(silo.Endpoint, cancellationToken))
+            {
+                if (IsReachedBy(silo))
+                    return false;
+                // A silo that is merely listed, as in a copy of another cluster's database, must not block the start.
+                if (signs.Lives(silo))
+                    throw NotReached(own.SiloAddress, silo);
+            }
+            else if (signs.Lives(silo) || (signs.HasEnded(silo) == false && time.GetElapsedTime(startedAt) > EndMax))
+            {
+                throw NotReached(silo, own.SiloAddress);
+            }
+
+            if (signs.IsSilent(silo))
+                return true;
+            MembershipTableData listed = await table.ReadAllAsync(cancellationToken);
+            if (listed.TryGet(silo) is not { Item1.Status: SiloStatus.Active })
+                return false;
+        }
+    }
+
+    /// <summary>
+    /// Returns whether the other silo can reach this silo, which a silo on another machine cannot do at a loopback
+    /// address. A silo without process information may be on this machine.
+    /// </summary>
+    private bool IsReachedBy(SiloAddress silo) => !IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address)
+        || IPAddress.IsLoopback(silo.Endpoint.Address) || !signs.IsElsewhere(silo);
+
+    private static StartupException NotReached(SiloAddress silo, SiloAddress by) => new(
+        ExitCode.AddressUnavailable,
+        $"Servers {silo.Endpoint} and {by.Endpoint} belong to the same cluster, but the second cannot reach the first"
+        + (IPAddress.IsLoopback(silo.Endpoint.Address)
+            ? ". A loopback address is reachable only from its own machine. Start the first server with an address that the other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
+            : ", although the first is running. A firewall may block the connection, or another machine may have the same address. Open the port, or start the first server with an address that the other servers can reach (Coordinator:Orleans:Endpoint)."));
+
+    [LoggerMessage(1007, LogLevel.Information, "Server {Silo} was listed as active but has exited. It is now marked as dead")]
+    private static partial void SiloFoundDead(ILogger logger, string silo);
+}

@@ -1,0 +1,237 @@
+using System.Collections.Concurrent;
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Microsoft.AspNetCore.Connections;
+using Npgsql;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Connections.Security;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>
+/// Encrypts traffic between instances without any setup. Each instance generates a key pair at startup and registers
+/// its certificate's hash in the database.
+/// </summary>
+/// <remarks>
+/// Connections are made only with holders of a registered certificate's key. Write access to that table therefore
+/// implies cluster membership, but reading the table or a backup of it grants nothing.
+/// </remarks>
+internal sealed class InstanceKeys : IAsyncDisposable
+{
+    private const string HostName = "instance";
+    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Life = TimeSpan.FromDays(3650);
+    private static readonly TimeSpan RenewInterval = TimeSpan.FromHours(1);
+
+    private readonly NpgsqlDataSource _database;
+    private readonly X509Certificate2 _own;
+    private readonly TimeProvider _time;
+    private readonly ConcurrentDictionary<string, bool> _listed = new(StringComparer.Ordinal);
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _renewing;
+
+    private InstanceKeys(NpgsqlDataSource database, X509Certificate2 own, TimeProvider time)
+    {
+        _database = database;
+        _own = own;
+        _time = time;
+        _renewing = RenewAsync();
+    }
+
+    internal X509Certificate2 Own => _own;
+
+    /// <summary>Generates and registers this instance's key.</summary>
+    /// <param name="application">The source of the credentials, or null to use the connection string.</param>
+    /// <exception cref="NpgsqlException">The database is unavailable.</exception>
+    public static async Task<InstanceKeys> OpenAsync(
+        string connectionString, NpgsqlDataSource? application, TimeProvider time, CancellationToken cancellationToken)
+    {
+        NpgsqlDataSource database = OrleansTables.UnpooledSource(connectionString, application);
+        X509Certificate2 own = Make(time.GetUtcNow());
+        try
+        {
+            await OrleansTables.InstallAsync(database, cancellationToken);
+            await ListAsync(database, own, cancellationToken);
+            return new InstanceKeys(database, own, time);
+        }
+        catch
+        {
+            own.Dispose();
+            await database.DisposeAsync();
+            throw;
+        }
+    }
+
+    public void Use(SiloConnectionOptions connections)
+    {
+        TlsOptions tls = new()
+        {
+            LocalCertificate = _own,
+            RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
+            ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
+            RemoteCertificateValidation = (remote, _, _) => IsListed(remote),
+            SslProtocols = SslProtocols.None,
+            OnAuthenticateAsClient = (_, client) => client.TargetHost = HostName,
+        };
+        connections.ConfigureSiloInboundConnection(inbound => Accept(inbound, tls));
+        connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(tls));
+    }
+
+    /// <summary>
+    /// Returns whether an instance, possibly this one, responds at the endpoint. A proxy that accepts every connection
+    /// does not count.
+    /// </summary>
+    /// <exception cref="NpgsqlException">
+    /// The endpoint responded, but the database is unavailable to identify it.
+    /// </exception>
+    public async Task<bool> AnswersAsync(IPEndPoint place, CancellationToken stopping)
+    {
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        limit.CancelAfter(AnswerMax);
+        byte[]? answered = null;
+        try
+        {
+            using Socket socket = new(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            await socket.ConnectAsync(place, limit.Token);
+            await using SslStream tls = new(new NetworkStream(socket));
+            await tls.AuthenticateAsClientAsync(
+                new SslClientAuthenticationOptions
+                {
+                    TargetHost = HostName,
+                    ClientCertificates = [_own],
+                    // Query the database later, so that its failures and delays are not attributed to the remote
+                    // endpoint.
+                    RemoteCertificateValidationCallback = (_, remote, _, _) =>
+                    {
+                        answered = remote is null ? null : SHA256.HashData(remote.GetRawCertData());
+                        return answered is not null;
+                    },
+                },
+                limit.Token);
+        }
+        catch (Exception e) when (e is SocketException or IOException or AuthenticationException || !stopping.IsCancellationRequested)
+        {
+            // The endpoint may have presented a certificate before the failure.
+        }
+        return answered is not null && (answered.AsSpan().SequenceEqual(HashOf(_own)) || IsListed(answered));
+    }
+
+    /// <summary>Unregisters the key, which must no longer be in use.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _renewing;
+        try
+        {
+            await using NpgsqlCommand forget = _database.CreateCommand("DELETE FROM instance_key WHERE hash = $1");
+            forget.Parameters.Add(new NpgsqlParameter { Value = HashOf(_own) });
+            await forget.ExecuteNonQueryAsync();
+        }
+        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        {
+            // The row is deleted after a week. It is harmless, because the private key disappears with this process.
+        }
+        await _database.DisposeAsync();
+        _own.Dispose();
+        _stopping.Dispose();
+    }
+
+    private static void Accept(IConnectionBuilder inbound, TlsOptions tls)
+    {
+        inbound.Use(next => async connection =>
+        {
+            if (await SaysSomethingAsync(connection))
+                await next(connection);
+        });
+        inbound.UseServerTls(tls);
+    }
+
+    /// <summary>
+    /// Returns whether the connection sends any data. Other instances probe this port, which must not be logged as a
+    /// failed handshake.
+    /// </summary>
+    private static async Task<bool> SaysSomethingAsync(ConnectionContext connection)
+    {
+        try
+        {
+            ReadResult begun = await connection.Transport.Input.ReadAsync(connection.ConnectionClosed);
+            connection.Transport.Input.AdvanceTo(begun.Buffer.Start, begun.Buffer.Start);
+            return !begun.Buffer.IsEmpty;
+        }
+        catch (Exception e) when (e is IOException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private static X509Certificate2 Make(DateTimeOffset now)
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=instance", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
+        using X509Certificate2 made = request.CreateSelfSigned(now - Life, now + Life);
+        // TLS on Windows cannot use an ephemeral key.
+        return X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null);
+    }
+
+    private static byte[] HashOf(X509Certificate2 certificate) => SHA256.HashData(certificate.RawData);
+
+    private static async Task ListAsync(NpgsqlDataSource database, X509Certificate2 own, CancellationToken cancellationToken)
+    {
+        // Also delete the keys of killed instances after a week.
+        await using NpgsqlCommand list = database.CreateCommand(
+            """
+            WITH old AS (DELETE FROM instance_key WHERE seen_at < now() - interval '7 days' AND hash <> $1)
+            INSERT INTO instance_key (hash) VALUES ($1) ON CONFLICT (hash) DO UPDATE SET seen_at = now()
+            """);
+        list.Parameters.Add(new NpgsqlParameter { Value = HashOf(own) });
+        await list.ExecuteNonQueryAsync(cancellationToken);
+    }
+
+    /// <summary>
+    /// Returns whether the certificate is registered. The query is synchronous because TLS validation is, and new
+    /// connections between instances are rare.
+    /// </summary>
+    internal bool IsListed(X509Certificate2 remote) => IsListed(HashOf(remote));
+
+    private bool IsListed(byte[] hash)
+    {
+        string name = Convert.ToHexString(hash);
+        if (_listed.ContainsKey(name))
+            return true;
+        using NpgsqlCommand find = _database.CreateCommand("SELECT EXISTS (SELECT FROM instance_key WHERE hash = $1)");
+        find.Parameters.Add(new NpgsqlParameter { Value = hash });
+        if (find.ExecuteScalar() is not true)
+            return false;
+        _listed[name] = true;
+        return true;
+    }
+
+    private async Task RenewAsync()
+    {
+        while (true)
+        {
+            try
+            {
+                await Task.Delay(RenewInterval, _time, _stopping.Token);
+                await ListAsync(_database, _own, _stopping.Token);
+            }
+            catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception e) when (DatabaseConnections.IsFault(e))
+            {
+                // The next hourly renewal is sufficient.
+            }
+        }
+    }
+}

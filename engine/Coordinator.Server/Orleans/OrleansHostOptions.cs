@@ -1,0 +1,63 @@
+using System.Collections.ObjectModel;
+using System.Net;
+using Npgsql;
+using Orleans.Configuration;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>The identity, endpoints and databases of the Orleans silo that hosts the peers.</summary>
+internal record OrleansHostOptions
+{
+    /// <summary>The Orleans cluster id. Silos with another id belong to another cluster.</summary>
+    public string ClusterId { get; init; } = "coordinator";
+
+    /// <summary>The Orleans service id, which stays the same when the cluster id changes.</summary>
+    public string ServiceId { get; init; } = "coordinator";
+
+    public string SiloName { get; init; } = $"{Environment.MachineName}:{Environment.ProcessId}";
+
+    /// <summary>
+    /// The application's data source, whose credentials this silo's connections use, or null to use the connection
+    /// string.
+    /// </summary>
+    public NpgsqlDataSource? DataSource { get; init; }
+
+    /// <summary>Whether a single peer recovers automatically when its database may have lost data.</summary>
+    public bool RenewsStorage { get; init; }
+
+    /// <summary>
+    /// The address at which other silos and Orleans clients reach this silo, or null to use the client address.
+    /// </summary>
+    public IPAddress? Address { get; init; }
+
+    /// <summary>
+    /// Whether to listen on all of the machine's addresses, because the advertised address may belong to a router.
+    /// </summary>
+    public bool ListensEverywhere { get; init; }
+
+    /// <summary>The port at which the search for a free silo port begins.</summary>
+    public int FirstPort { get; init; } = SiloPorts.FirstSilo;
+
+    /// <summary>Whether the silo serves Orleans clients.</summary>
+    public bool HasGateway { get; init; } = true;
+
+    /// <summary>The port for other silos. 0 selects a free port, which is reused at the next start.</summary>
+    public int SiloPort { get; init; }
+
+    /// <summary>The port for Orleans clients. 0 selects a free port, which is reused at the next start.</summary>
+    public int GatewayPort { get; init; }
+
+    /// <summary>
+    /// Secures those connections without a certificate authority, or null if no such mechanism is used.
+    /// </summary>
+    public Action<SiloConnectionOptions>? Secure { get; init; }
+
+    /// <summary>This silo's zone, or null if it has none. Peers are spread across zones.</summary>
+    public string? Zone { get; init; }
+
+    /// <summary>The peers' databases by name. If empty, all peers share the silo's database.</summary>
+    public IReadOnlyDictionary<string, string> Databases { get; init; } = ReadOnlyDictionary<string, string>.Empty;
+
+    /// <summary>The delay after which a lost peer is replaced automatically, or null to never replace it.</summary>
+    public TimeSpan? ReplaceLostPeersAfter { get; init; }
+}

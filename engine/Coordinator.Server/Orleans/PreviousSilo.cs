@@ -1,0 +1,31 @@
+using System.Globalization;
+using System.Net;
+using Coordinator.Installation;
+using Orleans.Runtime;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>
+/// Records which silo last used this data folder. Only one silo can use a folder at a time, so that silo has exited,
+/// even if another process now listens on its port.
+/// </summary>
+internal sealed class PreviousSilo(string dataFolder)
+{
+    private readonly string _file = Path.Combine(dataFolder, "orleans.silo");
+
+    /// <summary>
+    /// Identifies the folder. A copy has a different value, because the original's silo may still be running.
+    /// </summary>
+    private string FolderMark => FolderLock.MarkOf(dataFolder);
+
+    /// <summary>Returns the previous silo's address, or null if there was none on this machine.</summary>
+    public SiloAddress? Find(SiloAddress own) =>
+        File.Exists(_file) && File.ReadAllText(_file).Split('\n') is [var endpoint, var generation, var mark, ..] && mark == FolderMark
+        && IPEndPoint.TryParse(endpoint, out IPEndPoint? at) && at.Address.Equals(own.Endpoint.Address)
+        && int.TryParse(generation, NumberStyles.None, CultureInfo.InvariantCulture, out int number)
+            ? SiloAddress.New(at, number)
+            : null;
+
+    public void Replace(SiloAddress own) =>
+        File.WriteAllText(_file, string.Create(CultureInfo.InvariantCulture, $"{own.Endpoint}\n{own.Generation}\n{FolderMark}\n"));
+}

@@ -1,0 +1,25 @@
+using Orleans;
+using Orleans.Runtime;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>
+/// Signals when the silo begins to stop. That is later than the application's stop, so that services that stop before
+/// the silo can still release their locks and report their results.
+/// </summary>
+internal sealed class SiloEnding : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    private readonly CancellationTokenSource _begun = new();
+
+    public SiloEnding() => Token = _begun.Token;
+
+    public CancellationToken Token { get; }
+
+    // Signal before grains are deactivated, because the silo waits for their pending calls.
+    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
+        nameof(SiloEnding), ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ => BeginAsync());
+
+    public Task BeginAsync() => _begun.CancelAsync();
+
+    public void Dispose() => _begun.Dispose();
+}

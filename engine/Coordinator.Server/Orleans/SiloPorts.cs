@@ -1,0 +1,133 @@
+using System.Globalization;
+using System.Net;
+using Coordinator.Installation;
+using Orleans;
+using Orleans.Runtime;
+
+namespace Coordinator.Silo.Orleans;
+
+/// <summary>
+/// Chooses the ports for other silos and for Orleans clients. Free ports are found at the first start and saved in the
+/// data folder, so that firewall rules and gateway lists stay valid.
+/// </summary>
+/// <remarks>
+/// A configured port is never replaced. Silos that start together choose in turn, each after the previous silo is
+/// listening, because Orleans' sockets would share a port without an error.
+/// </remarks>
+internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
+{
+    private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(10);
+
+    private const string FileName = "orleans.ports";
+    public const int FirstSilo = 11_111;
+    private const int FirstGateway = 30_000;
+
+    private readonly string _file;
+    private readonly int _first;
+    private readonly IPAddress _address;
+    private readonly bool _isSiloGiven;
+    private readonly bool _isGatewayGiven;
+    private FileStream? _turn;
+
+    private SiloPorts(string dataFolder, IPAddress address, int silo, int gateway, int first, FileStream? turn)
+    {
+        _first = first;
+        _turn = turn;
+        _file = Path.Combine(dataFolder, FileName);
+        _address = address;
+        _isSiloGiven = silo != 0;
+        _isGatewayGiven = gateway != 0;
+        (int keptSilo, int keptGateway) = ReadKept();
+        Silo = _isSiloGiven ? silo : FirstFree(keptSilo, first);
+        Gateway = _isGatewayGiven ? gateway : FirstFree(keptGateway, FirstGateway);
+    }
+
+    public int Silo { get; private set; }
+
+    public int Gateway { get; private set; }
+
+    /// <summary>Chooses the ports.</summary>
+    /// <param name="silo">The silo port, or 0 for any free port.</param>
+    /// <param name="gateway">The gateway port, or 0 for any free port.</param>
+    /// <param name="first">The start of the search for a silo port if none was saved.</param>
+    public static async Task<SiloPorts> ChooseAsync(
+        string dataFolder, IPAddress address, int silo, int gateway, CancellationToken cancellationToken, int first = FirstSilo) =>
+        new(dataFolder, address, silo, gateway, first, silo != 0 && gateway != 0 ? null : await TakeTurnAsync(cancellationToken));
+
+    /// <summary>Returns placeholder ports for a silo that is never started.</summary>
+    public static SiloPorts None(string dataFolder) => new(dataFolder, IPAddress.Loopback, 1, 1, FirstSilo, turn: null);
+
+    /// <summary>Saves the ports as soon as the silo is listening on them.</summary>
+    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
+        nameof(SiloPorts), ServiceLifecycleStage.RuntimeInitialize,
+        _ =>
+        {
+            Keep();
+            return Task.CompletedTask;
+        },
+        _ => Task.CompletedTask);
+
+    /// <summary>Selects the next free ports after another program took the chosen ones.</summary>
+    /// <returns>False if a configured port is the cause, because it cannot be replaced.</returns>
+    public bool TryOthers()
+    {
+        bool isTaken = (_isSiloGiven && !ListenAddress.IsFree(new IPEndPoint(_address, Silo)))
+            || (_isGatewayGiven && !ListenAddress.IsFree(new IPEndPoint(_address, Gateway)));
+        if (isTaken || (_isSiloGiven && _isGatewayGiven))
+            return false;
+        if (!_isSiloGiven)
+            Silo = ListenAddress.FirstFree(new IPEndPoint(_address, Silo + 1)).Port;
+        if (!_isGatewayGiven)
+            Gateway = ListenAddress.FirstFree(new IPEndPoint(_address, Gateway + 1)).Port;
+        return true;
+    }
+
+    /// <summary>Saves the ports that the silo listens on, so that the next start reuses them.</summary>
+    public void Keep()
+    {
+        File.WriteAllText(_file, string.Create(CultureInfo.InvariantCulture, $"{Silo} {Gateway}\n"));
+        EndTurn();
+    }
+
+    /// <summary>
+    /// Lets the next silo choose its ports. Call this when this silo is listening or has failed to start.
+    /// </summary>
+    public void EndTurn() => Interlocked.Exchange(ref _turn, null)?.Dispose();
+
+    /// <summary>
+    /// Takes the lock file that serializes port selection. Returns null if the file is unusable or the wait times out.
+    /// </summary>
+    private static async Task<FileStream?> TakeTurnAsync(CancellationToken cancellationToken)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(TurnMax);
+        try
+        {
+            return await FileLock.TakeAsync(
+                Path.Combine(Path.GetTempPath(), $"coordinator-ports-{Environment.UserName}.lock"), limit.Token);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The temporary folder is read-only, as in a container, or the file belongs to another user.
+            return null;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    private (int Silo, int Gateway) ReadKept()
+    {
+        string[] words = File.Exists(_file) ? File.ReadAllText(_file).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries) : [];
+        return words is [var silo, var gateway] && IsPort(silo, out int siloPort) && IsPort(gateway, out int gatewayPort)
+            ? (siloPort, gatewayPort)
+            : (_first, FirstGateway);
+    }
+
+    private static bool IsPort(string text, out int port) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out port) && port is > 0 and <= IPEndPoint.MaxPort;
+
+    private int FirstFree(int kept, int from) =>
+        ListenAddress.IsFree(new IPEndPoint(_address, kept)) ? kept : ListenAddress.FirstFree(new IPEndPoint(_address, from)).Port;
+}

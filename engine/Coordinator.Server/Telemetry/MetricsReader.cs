@@ -1,0 +1,76 @@
+using System.Diagnostics.Metrics;
+
+namespace Coordinator.Silo.Telemetry;
+
+/// <summary>
+/// Collects metrics for <c>/metrics</c>. Collection starts with the first read, so it costs nothing before then.
+/// </summary>
+/// <remarks>
+/// OpenTelemetry's Prometheus exporter is available only as a prerelease. Up-down counters are omitted, because their
+/// value requires counting since process start.
+/// </remarks>
+internal sealed class MetricsReader : IDisposable
+{
+    /// <summary>The meters that a silo exports: its own, HTTP requests and the runtime.</summary>
+    public static readonly IReadOnlyList<string> Meters = ["Coordinator", "Microsoft.AspNetCore.Hosting", "System.Runtime"];
+
+    private static readonly Lazy<MetricsReader> OfProcess = new(() => new MetricsReader(instrument => Meters.Contains(instrument.Meter.Name)));
+
+    private readonly Lock _reading = new();
+    private readonly Lock _changing = new();
+    private readonly MeterListener _listener = new();
+    private volatile MetricValues[] _all = [];
+
+    public MetricsReader(Func<Instrument, bool> isWanted)
+    {
+        _listener.InstrumentPublished = (instrument, listener) =>
+        {
+            if (isWanted(instrument) && MetricValues.For(instrument) is { } values)
+                Add(values, listener);
+        };
+        _listener.MeasurementsCompleted = (_, values) => Remove((MetricValues)values!);
+        _listener.SetMeasurementEventCallback<int>((_, value, tags, values) => ((MetricValues)values!).Record(value, tags));
+        _listener.SetMeasurementEventCallback<long>((_, value, tags, values) => ((MetricValues)values!).Record(value, tags));
+        _listener.SetMeasurementEventCallback<double>((_, value, tags, values) => ((MetricValues)values!).Record(value, tags));
+        _listener.Start();
+    }
+
+    /// <summary>Returns everything measured in this process since the first call, in Prometheus text format.</summary>
+    public static string ReadProcess() => OfProcess.Value.Read();
+
+    public string Read()
+    {
+        PrometheusText text = new();
+        lock (_reading)
+        {
+            // Export each name once, from the most recently created meter.
+            MetricValues[] all = [.. _all.GroupBy(values => PrometheusNames.Of(values.Instrument), (_, same) => same.Last())
+                .OrderBy(values => values.Instrument.Name, StringComparer.Ordinal)];
+            foreach (MetricValues values in all)
+                values.BeginReading();
+            _listener.RecordObservableInstruments();
+            foreach (MetricValues values in all)
+            {
+                text.Begin(values.Instrument);
+                values.Write(text);
+            }
+        }
+        return text.ToString();
+    }
+
+    public void Dispose() => _listener.Dispose();
+
+    // Use a separate lock from reading, because polling an instrument can create other instruments.
+    private void Add(MetricValues values, MeterListener listener)
+    {
+        lock (_changing)
+            _all = [.. _all, values];
+        listener.EnableMeasurementEvents(values.Instrument, values);
+    }
+
+    private void Remove(MetricValues values)
+    {
+        lock (_changing)
+            _all = [.. _all.Where(other => other != values)];
+    }
+}

@@ -1,0 +1,44 @@
+using System.Diagnostics.Metrics;
+using System.Text;
+
+namespace Coordinator.Silo.Telemetry;
+
+/// <summary>
+/// Translates instrument names to Prometheus names by OpenTelemetry's rules, so that they match the names of metrics
+/// exported over OTLP.
+/// </summary>
+internal static class PrometheusNames
+{
+    public static string Of(Instrument instrument)
+    {
+        StringBuilder name = new(Plain(instrument.Name));
+        if (SuffixOf(instrument) is { Length: > 0 } unit && !name.ToString().EndsWith(unit, StringComparison.Ordinal))
+            name.Append(unit);
+        if (IsCounter(instrument))
+            name.Append("_total");
+        return name.ToString();
+    }
+
+    /// <summary>
+    /// Returns whether the instrument is a monotonic counter. Any other instrument except a histogram is a gauge.
+    /// </summary>
+    public static bool IsCounter(Instrument instrument) => IsOf(instrument, typeof(Counter<>)) || IsOf(instrument, typeof(ObservableCounter<>));
+
+    public static bool IsOf(Instrument instrument, Type kind) => instrument.GetType().GetGenericTypeDefinition() == kind;
+
+    /// <summary>Sanitizes a metric or label name. OpenTelemetry names contain no other special characters.</summary>
+    public static string Plain(string name) => name.Replace('.', '_').Replace('-', '_').Replace('/', '_');
+
+    // A unit in braces is only an annotation and adds no suffix.
+    private static string SuffixOf(Instrument instrument) => instrument.Unit switch
+    {
+        null or "" => "",
+        "s" => "_seconds",
+        "ms" => "_milliseconds",
+        "By" => "_bytes",
+        "1" => IsCounter(instrument) ? "" : "_ratio",
+        "%" => "_percent",
+        ['{', ..] => "",
+        var other => $"_{Plain(other)}",
+    };
+}

@@ -1,0 +1,49 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+
+namespace Coordinator.Silo.Telemetry;
+
+/// <summary>
+/// Measures the duration of client requests on this silo, including the time that forwarded requests spend on another
+/// silo.
+/// </summary>
+internal static class RequestMetrics
+{
+    private static readonly Meter Meter = new(PeerMetrics.MeterName);
+
+    private static readonly Histogram<double> Duration = Meter.CreateHistogram(
+        "coordinator.request.duration", "s", "Duration of client requests, including the time that an acquire waits for the lock.",
+        null, PeerMetrics.Latency);
+
+    private static readonly Counter<long> QuotaRefusals = Meter.CreateCounter<long>(
+        "coordinator.quota.refusals", "{refusal}", "Number of requests rejected because they would exceed a quota.");
+
+    /// <summary>Counts a rejection.</summary>
+    /// <param name="quota">The kind of quota, from a small fixed set. It must never be a caller's name.</param>
+    public static void RefusedByQuota(string quota) =>
+        QuotaRefusals.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));
+
+    /// <summary>Returns the current timestamp, or 0 if the metric has no listener.</summary>
+    public static long Begin() => PeerMetrics.Now(Duration.Enabled);
+
+    /// <summary>Records the duration of a request.</summary>
+    /// <param name="begunAt">The result of <see cref="Begin"/>, called before the request started.</param>
+    public static Task<TAnswer> MeasureAsync<TOperation, TAnswer>(
+        long begunAt, TOperation operation, Task<TAnswer> answer, Func<TAnswer, ErrorCode> errorOf)
+        where TOperation : struct, Enum =>
+        begunAt == 0 ? answer : RecordAsync(begunAt, operation, answer, errorOf);
+
+    private static async Task<TAnswer> RecordAsync<TOperation, TAnswer>(
+        long begunAt, TOperation operation, Task<TAnswer> answer, Func<TAnswer, ErrorCode> errorOf)
+        where TOperation : struct, Enum
+    {
+        TAnswer answered = await answer;
+        TagList tags = new() { { "coordinator.operation", Enum.GetName(operation) } };
+        if (errorOf(answered) is var error && error != ErrorCode.Ok)
+            tags.Add("error.type", Enum.GetName(error));
+        Duration.Record(Stopwatch.GetElapsedTime(begunAt).TotalSeconds, tags);
+        return answered;
+    }
+}

@@ -1,0 +1,58 @@
+using System.Diagnostics;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Silo.Telemetry;
+
+/// <summary>
+/// Creates a span for each request of a native client, as a child of the client's span. HTTP requests use ASP.NET
+/// Core's spans; see <see cref="HttpSpans"/>.
+/// </summary>
+internal static class RequestSpans
+{
+    public const string SourceName = PeerMetrics.MeterName;
+
+    private static readonly ActivitySource Source = new(SourceName);
+
+    /// <summary>Starts a span.</summary>
+    /// <returns>Null if there is no listener or the request is not sampled.</returns>
+    public static Activity? Begin(ClientFrame frame)
+    {
+        if (!Source.HasListeners() || NameOf(frame) is not { } name)
+            return null;
+        // Ignore a malformed parent. The request then starts a new trace.
+        _ = ActivityContext.TryParse(frame.TraceParent, null, isRemote: true, out ActivityContext parent);
+        return Source.StartActivity(name, ActivityKind.Server, parent);
+    }
+
+    public static void End(Activity? span, ServerFrame answer)
+    {
+        if (span is null)
+            return;
+        ErrorCode error = answer.BodyCase switch
+        {
+            ServerFrame.BodyOneofCase.Command => answer.Command.Result?.Error ?? ErrorCode.Ok,
+            ServerFrame.BodyOneofCase.Query => answer.Query.Error,
+            ServerFrame.BodyOneofCase.Cluster => answer.Cluster.Error,
+            _ => ErrorCode.Ok,
+        };
+        if (error == ErrorCode.Ok)
+            return;
+        span.SetTag("error.type", Enum.GetName(error));
+        // A rejection by the state machine is a normal response, so only server errors mark the span as failed.
+        if (Problems.StatusOf(error) >= StatusCodes.Status500InternalServerError)
+            span.SetStatus(ActivityStatusCode.Error);
+    }
+
+    /// <summary>Returns the operation name that the metrics use, or null if the request gets no span.</summary>
+    private static string? NameOf(ClientFrame frame) => frame.BodyCase switch
+    {
+        ClientFrame.BodyOneofCase.Command => Enum.GetName(frame.Command.OperationCase),
+        ClientFrame.BodyOneofCase.Query => Enum.GetName(frame.Query.QueryCase),
+        // Every instance sends a report every few seconds.
+        ClientFrame.BodyOneofCase.Cluster when frame.Cluster.RequestCase == ClusterRequest.RequestOneofCase.ReportInstance => null,
+        ClientFrame.BodyOneofCase.Cluster => Enum.GetName(frame.Cluster.RequestCase),
+        _ => null,
+    };
+}

@@ -1,0 +1,88 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+using Coordinator.Silo.Telemetry;
+
+namespace Coordinator.Silo.Wire;
+
+/// <summary>
+/// Provides extension methods that add the native client interface, a WebSocket at /v1/connect, to an ASP.NET Core
+/// application.
+/// </summary>
+public static class CoordinatorWire
+{
+    /// <summary>Adds the WebSocket interface for native clients.</summary>
+    /// <remarks>
+    /// Add it after <see cref="CoordinatorHttp.UseCoordinatorGuards"/>, which rejects foreign origins, and before
+    /// <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/>, which
+    /// handles all remaining requests.
+    /// </remarks>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateway">The gateway of the cluster's only group.</param>
+    /// <param name="welcome">
+    /// The first message that each client receives. The protocol version and the number of groups are filled in.
+    /// </param>
+    public static void MapCoordinatorWire(this IApplicationBuilder app, GroupGateway gateway, Welcome welcome) =>
+        MapCoordinatorWire(app, [gateway], welcome);
+
+    /// <summary>Adds the WebSocket interface for native clients.</summary>
+    /// <remarks>
+    /// Add it after <see cref="CoordinatorHttp.UseCoordinatorGuards"/> and before <c>MapCoordinatorHttp</c>.
+    /// </remarks>
+    /// <param name="app">The application builder.</param>
+    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    /// <param name="welcome">
+    /// The first message that each client receives. The protocol version and the number of groups are filled in.
+    /// </param>
+    public static void MapCoordinatorWire(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, Welcome welcome)
+    {
+        ArgumentNullException.ThrowIfNull(app);
+        ArgumentNullException.ThrowIfNull(welcome);
+        app.AddWhatIsMissing(gateways);
+        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
+        ILogger logger = InterfaceServices.LoggerOf(app);
+        Welcome told = welcome.Clone();
+        told.Groups = gateways.Count;
+        told.ProtocolVersion = Limits.ProtocolVersion;
+        WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), told, options, InterfaceServices.TimeOf(app), logger);
+        CancellationToken stopping = InterfaceServices.StoppingOf(app);
+        // Pings detect a dead connection within the interval plus the timeout.
+        app.UseWebSockets(new WebSocketOptions
+        {
+            KeepAliveInterval = options.PingInterval,
+            KeepAliveTimeout = options.PingTimeout,
+        });
+        app.Use(next => context => RequestTarget.Of(context).Segments is ["v1", "connect"]
+            ? ConnectAsync(context, settings, stopping)
+            : next(context));
+    }
+
+    private static async Task ConnectAsync(HttpContext context, WireSettings settings, CancellationToken stopping)
+    {
+        if (!context.WebSockets.IsWebSocketRequest)
+        {
+            context.Response.Headers.Upgrade = "websocket";
+            // Kestrel closes the connection after a response whose Connection header lacks "keep-alive".
+            context.Response.Headers.Connection = "upgrade, close";
+            await Problems.WriteAsync(context, ErrorCode.InvalidRequest,
+                "This path requires a WebSocket connection.", status: StatusCodes.Status426UpgradeRequired);
+            return;
+        }
+        using WebSocket socket = await context.WebSockets.AcceptWebSocketAsync();
+        HttpSpans.Leave();
+        using WireConnection connection = new(socket, settings, context.Connection.Id, InterfaceServices.CallerOf(context));
+        try
+        {
+            await connection.RunAsync(stopping);
+            settings.Logger.WireEnded(context.Connection.Id);
+        }
+        catch (Exception e)
+        {
+            // Log here, because the response has started and earlier middleware could not distinguish this failure from
+            // a client disconnect.
+            settings.Logger.WireFailed(e, context.Connection.Id);
+        }
+    }
+}

@@ -1,0 +1,73 @@
+using Coordinator.Contracts;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Silo.Wire;
+
+/// <summary>
+/// Creates the responses for requests that exceed a limit or arrive while the silo is stopping. A long-running request
+/// never counts toward the same limit as the requests that could end it.
+/// </summary>
+internal sealed class RequestLimits(HttpInterfaceOptions options)
+{
+    public const string Stopping = "This server is stopping.";
+
+    public static OpenRequestKind KindOf(ClientFrame frame) => frame.BodyCase switch
+    {
+        ClientFrame.BodyOneofCase.KeepAlive => OpenRequestKind.KeepAlive,
+        ClientFrame.BodyOneofCase.Watch => OpenRequestKind.Watch,
+        ClientFrame.BodyOneofCase.Command when frame.Command.AcquireLock is { WaitUs: not 0 } => OpenRequestKind.Wait,
+        ClientFrame.BodyOneofCase.Command when RequestQuota.IsReturn(frame.Command.OperationCase) => OpenRequestKind.Return,
+        _ => OpenRequestKind.Request,
+    };
+
+    /// <summary>Returns the error if the limit for this kind has been reached, otherwise null.</summary>
+    /// <param name="open">The number of pending requests of this kind.</param>
+    public ErrorCode? CheckLimit(OpenRequestKind kind, int open)
+    {
+        if (open < MaxOf(kind))
+            return null;
+        return kind == OpenRequestKind.Watch ? ErrorCode.TooManyWatches : ErrorCode.Overloaded;
+    }
+
+    public ServerFrame Answer(ClientFrame frame, ErrorCode code)
+    {
+        string message = code switch
+        {
+            ErrorCode.Stopping => Stopping,
+            ErrorCode.TooManyWatches => $"The connection has reached its limit of {options.WatchesPerConnectionMax} open watches.",
+            _ => $"The connection has reached its limit of {options.OpenRequestsPerConnectionMax} pending requests of this kind.",
+        };
+        ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
+        if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
+            answer.Command = new CommandAnswer { Result = new CommandResult { Error = code }, Message = message };
+        else if (frame.BodyCase == ClientFrame.BodyOneofCase.Query)
+            answer.Query = new QueryAnswer { Error = code, Message = message };
+        else if (frame.BodyCase == ClientFrame.BodyOneofCase.Watch)
+            answer.WatchPage = new WatchPage { Error = code, Message = message };
+        else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
+            answer.Cluster = new ClusterAnswer { Error = code, Message = message };
+        else
+            answer.KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = code };
+        return answer;
+    }
+
+    /// <summary>
+    /// Replaces a read response that exceeds the client's limit with an error, because sending it would close the
+    /// connection. A replica of an earlier version can return such a response.
+    /// </summary>
+    /// <returns>The size of the error response.</returns>
+    public static int RefuseTooLarge(ServerFrame answer, int bytes)
+    {
+        answer.Query = new QueryAnswer
+        {
+            Position = answer.Query.Position,
+            Error = ErrorCode.AnswerTooLarge,
+            Message = $"The response has {bytes} bytes, which exceeds the client's limit.",
+        };
+        return answer.CalculateSize();
+    }
+
+    private int MaxOf(OpenRequestKind kind) =>
+        kind == OpenRequestKind.Watch ? options.WatchesPerConnectionMax : options.OpenRequestsPerConnectionMax;
+}

@@ -1,0 +1,66 @@
+using System.Collections.Concurrent;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+
+namespace Coordinator.Silo.Wire;
+
+/// <summary>
+/// Notifies a connection when a session that it has kept alive ends. Each session is registered once.
+/// <see cref="Dispose"/> is called after the last request has completed, so no session is registered afterward.
+/// </summary>
+internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gateways, Action<SessionEnded> push, int sessionsMax) : IDisposable
+{
+    private readonly ConcurrentDictionary<(int Group, long Id), Subscription> _watches = new();
+    private int _count;
+
+    /// <summary>Reserves a slot for the session.</summary>
+    /// <returns>False if the connection has reached its session limit.</returns>
+    public bool TryReserve((int Group, long Id) session)
+    {
+        if (_watches.ContainsKey(session))
+            return true;
+        if (Interlocked.Increment(ref _count) <= sessionsMax && _watches.TryAdd(session, new Subscription()))
+            return true;
+        Interlocked.Decrement(ref _count);
+        return _watches.ContainsKey(session);
+    }
+
+    /// <summary>Subscribes to the end of a session that was confirmed to be alive.</summary>
+    public void Subscribe((int Group, long Id) session)
+    {
+        if (!_watches.TryGetValue(session, out Subscription? watch) || !watch.TryBegin())
+            return;
+        watch.Registration = gateways[session.Group].OnSessionEnded(session.Id, ended =>
+        {
+            push(ended);
+            Remove(session);
+        });
+        // The session may have ended during registration, in which case nothing else disposes the registration.
+        if (!_watches.ContainsKey(session))
+            watch.Registration.Dispose();
+    }
+
+    /// <summary>Removes a session that has ended or was not found.</summary>
+    public void Remove((int Group, long Id) session)
+    {
+        if (!_watches.TryRemove(session, out Subscription? watch))
+            return;
+        Interlocked.Decrement(ref _count);
+        watch.Registration?.Dispose();
+    }
+
+    public void Dispose()
+    {
+        foreach ((int, long) session in _watches.Keys)
+            Remove(session);
+    }
+
+    private sealed class Subscription
+    {
+        private int _started;
+
+        public IDisposable? Registration { get; set; }
+
+        public bool TryBegin() => Interlocked.Exchange(ref _started, 1) == 0;
+    }
+}

@@ -1,0 +1,188 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+using Coordinator.Silo.Access;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Silo.Wire;
+
+/// <summary>The settings and state that all connections of a silo share.</summary>
+internal sealed record WireSettings(
+    CheckedGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger)
+{
+    public SharedWatches Watches { get; } = new(Gateway);
+}
+
+/// <summary>
+/// One client connection, from its hello until it closes. No request, watch or buffer remains after
+/// <see cref="RunAsync"/> completes.
+/// </summary>
+internal sealed class WireConnection : IDisposable
+{
+    // Time for in-flight responses when the silo stops, and for the client to read why it was rejected.
+    private static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
+
+    private readonly WebSocket _socket;
+    private readonly WireSettings _settings;
+    private readonly string _id;
+    private readonly Caller _caller;
+    private readonly WireReader _reader;
+    private readonly WireOutbox _outbox;
+    private readonly SessionEndSubscriptions _watches;
+    private readonly WireRequests _requests;
+
+    public WireConnection(WebSocket socket, WireSettings settings, string id, Caller caller)
+    {
+        _socket = socket;
+        _settings = settings;
+        _id = id;
+        _caller = caller;
+        _reader = new WireReader(socket);
+        _outbox = new WireOutbox(socket, settings.Options);
+        _watches = new SessionEndSubscriptions(settings.Gateway.Gateways,
+            ended => _outbox.Send(new ServerFrame { SessionEnded = ended }), settings.Options.SessionsPerConnectionMax);
+        _requests = new WireRequests(settings.Gateway, settings.Watches, _outbox, _watches, settings.Options, caller);
+    }
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        TaskCompletionSource stop = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using CancellationTokenRegistration registration = stopping.UnsafeRegister(_ => stop.TrySetResult(), null);
+        Task sending = _outbox.RunAsync();
+        Task<FramingError?> reading = ReadAllAsync();
+        using CancellationTokenSource ended = new();
+        // If the credential becomes invalid, the client reconnects with its current credential.
+        Task outdated = _caller.WhenOutdatedAsync(_settings.Time, ended.Token);
+        try
+        {
+            Task first = await Task.WhenAny(reading, stop.Task, outdated);
+            if (first != reading)
+                await SayGoodbyeAsync(reading, first == outdated ? Caller.Ended : "The server is stopping.");
+            else if (await reading is { } error)
+                _settings.Logger.WireRefused(_id, error.Code, error.Message);
+            await CloseAsync(sending, reading);
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            _socket.Abort();
+            await outdated;
+            await sending;
+            await reading;
+            // Abandon the pending requests. Commands stay in effect, but acquires that the client cannot retry are
+            // canceled (rule 16).
+            _requests.AbandonAll();
+            await _requests.WhenAllAnswered();
+        }
+        if (_outbox.Overflowed)
+            _settings.Logger.WireRefused(_id, ErrorCode.Overloaded, "The client is not reading its responses.");
+    }
+
+    public void Dispose()
+    {
+        _watches.Dispose();
+        _outbox.Dispose();
+    }
+
+    private async Task<FramingError?> ReadAllAsync()
+    {
+        using CancellationTokenSource hello = new(_settings.Options.PingTimeout, _settings.Time);
+        List<ClientFrame> frames = [];
+        bool greeted = false;
+        try
+        {
+            while (true)
+            {
+                WireReadResult read = await _reader.ReadAsync(frames, greeted ? CancellationToken.None : hello.Token);
+                foreach (ClientFrame frame in frames)
+                {
+                    if ((greeted ? _requests.Take(frame) : ReadHello(frame)) is { } error)
+                        return Fail(frame.CorrelationId, error);
+                    greeted = true;
+                }
+                frames.Clear();
+                if (read is WireReadResult.Failed failed)
+                    return Fail(correlationId: 0, failed.Error);
+                if (read is WireReadResult.Closed)
+                    return null;
+            }
+        }
+        catch (Exception e) when (IsLost(e))
+        {
+            return null;
+        }
+    }
+
+    private FramingError? ReadHello(ClientFrame frame)
+    {
+        if (frame.BodyCase != ClientFrame.BodyOneofCase.Hello)
+            return new FramingError(ErrorCode.InvalidRequest, "The first frame of a connection must be a hello.");
+        if (frame.Hello.ProtocolVersion != Limits.ProtocolVersion)
+        {
+            return new FramingError(ErrorCode.InvalidRequest,
+                $"This server supports protocol version {Limits.ProtocolVersion}, but the client uses version {frame.Hello.ProtocolVersion}.");
+        }
+
+        if (ResourceName.LabelProblem(frame.Hello.ClientName) is { } problem)
+            return new FramingError(ErrorCode.InvalidRequest, $"The client name is invalid: {problem}");
+        _settings.Logger.WireOpened(_id, frame.Hello.ClientName);
+        _outbox.Send(new ServerFrame { CorrelationId = frame.CorrelationId, Welcome = _settings.Welcome });
+        return null;
+    }
+
+    private FramingError Fail(long correlationId, FramingError error)
+    {
+        _outbox.Send(new ServerFrame
+        {
+            CorrelationId = correlationId,
+            Failure = new Failure { Code = error.Code, Message = error.Message },
+        });
+        return error;
+    }
+
+    private async Task SayGoodbyeAsync(Task reading, string reason)
+    {
+        _requests.Stop();
+        _outbox.Send(new ServerFrame { Goodbye = new Goodbye { Reason = reason } });
+        _requests.EndWatches();
+        await Task.WhenAny(reading, Task.Delay(AnswerGrace, _settings.Time));
+    }
+
+    /// <summary>
+    /// Sends the queued frames and a close frame, and gives the client time to read them. A TCP reset would discard
+    /// them.
+    /// </summary>
+    private async Task CloseAsync(Task sending, Task<FramingError?> reading)
+    {
+        _outbox.Complete();
+        using CancellationTokenSource deadline = new(CloseGrace, _settings.Time);
+        try
+        {
+            await sending.WaitAsync(deadline.Token);
+            if (_socket.State is not (WebSocketState.Open or WebSocketState.CloseReceived))
+                return;
+            FramingError? error = reading.IsCompleted ? await reading : null;
+            await _socket.CloseOutputAsync(CloseStatusOf(error, !reading.IsCompleted), null, deadline.Token);
+            if (!reading.IsCompleted)
+                await reading.WaitAsync(deadline.Token);
+            else if (error is not null)
+                await _reader.DiscardAsync(deadline.Token);
+        }
+        catch (Exception e) when (IsLost(e))
+        {
+            // The caller aborts the connection.
+        }
+    }
+
+    private static WebSocketCloseStatus CloseStatusOf(FramingError? error, bool stopping) => error?.Code switch
+    {
+        null when stopping => WebSocketCloseStatus.EndpointUnavailable,
+        null => WebSocketCloseStatus.NormalClosure,
+        ErrorCode.RequestTooLarge => WebSocketCloseStatus.MessageTooBig,
+        _ => WebSocketCloseStatus.PolicyViolation,
+    };
+
+    private static bool IsLost(Exception e) =>
+        e is WebSocketException or OperationCanceledException or IOException or ObjectDisposedException;
+}

@@ -1,0 +1,64 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+
+namespace Coordinator.Silo.Wire;
+
+/// <summary>
+/// Reads a connection's messages one at a time into a single buffer. It never buffers more than the message limit, and
+/// nothing is read after an error.
+/// </summary>
+internal sealed class WireReader(WebSocket socket)
+{
+    private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
+    private readonly FrameDecoder<ClientFrame> _decoder = FrameDecoder.ForSilo();
+
+    /// <summary>Reads the next message and adds its frames to the list.</summary>
+    /// <param name="deadline">Aborts the connection when canceled.</param>
+    public async ValueTask<WireReadResult> ReadAsync(List<ClientFrame> frames, CancellationToken deadline)
+    {
+        int count = 0;
+        while (true)
+        {
+            ValueWebSocketReceiveResult received = await socket.ReceiveAsync(_message.AsMemory(count), deadline);
+            if (received.MessageType == WebSocketMessageType.Close)
+                return new WireReadResult.Closed();
+            if (received.MessageType != WebSocketMessageType.Binary)
+                return Failed(ErrorCode.InvalidRequest, "Received a text message, but messages must be binary.");
+            count += received.Count;
+            if (received.EndOfMessage)
+                break;
+            if (count == _message.Length)
+                return Failed(ErrorCode.RequestTooLarge, $"A message exceeds the limit of {Limits.MessageBytesMax} bytes.");
+        }
+        return _decoder.Decode(_message.AsSpan(0, count), frames) is { } error
+            ? new WireReadResult.Failed(error)
+            : WireReadResult.More;
+    }
+
+    /// <summary>
+    /// Discards messages until the client closes its side, so that the client can read why it was rejected.
+    /// </summary>
+    public async Task DiscardAsync(CancellationToken deadline)
+    {
+        while ((await socket.ReceiveAsync(_message.AsMemory(), deadline)).MessageType != WebSocketMessageType.Close)
+        {
+        }
+    }
+
+    private static WireReadResult.Failed Failed(ErrorCode code, string message) => new(new FramingError(code, message));
+}
+
+/// <summary>The outcome of reading one message.</summary>
+internal abstract record WireReadResult
+{
+    public static Frames More { get; } = new();
+
+    public sealed record Frames : WireReadResult;
+
+    /// <summary>The client has closed the connection.</summary>
+    public sealed record Closed : WireReadResult;
+
+    /// <summary>The message is malformed. Frames that precede the error may have been added.</summary>
+    public sealed record Failed(FramingError Error) : WireReadResult;
+}
