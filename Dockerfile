@@ -3,7 +3,7 @@
 #   docker run -p 127.0.0.1:8080:8080 -v coordinator:/data IMAGE
 #
 # The server uses TLS and requires an access token. When it is ready, it prints how to get and use the certificate and
-# the token. See docs/containers.md for volumes of earlier images, multiple servers and Kubernetes.
+# the token. See docs/operations/containers.md for volumes of earlier images, multiple servers and Kubernetes.
 FROM mcr.microsoft.com/dotnet/sdk:10.0-noble AS build
 WORKDIR /source
 COPY . .

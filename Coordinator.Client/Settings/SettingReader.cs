@@ -10,6 +10,7 @@ namespace Coordinator.Client.Settings;
 internal sealed class SettingReader(IConfigurationSection section)
 {
     private readonly HashSet<string> _known = new(StringComparer.OrdinalIgnoreCase);
+    private readonly Dictionary<string, object?> _defaults = [];
     private readonly List<string> _problems = [];
     private readonly List<string> _unused = [];
     private readonly List<string> _notes = [];
@@ -25,6 +26,9 @@ internal sealed class SettingReader(IConfigurationSection section)
     /// <summary>The names of all settings that were read.</summary>
     public IReadOnlyCollection<string> Names => _known;
 
+    /// <summary>The default values of the settings that were read, if they have one.</summary>
+    public IReadOnlyDictionary<string, object?> Defaults => _defaults;
+
     public void AddProblem(string problem) => _problems.Add(problem);
 
     public void AddNote(string note) => _notes.Add(note);
@@ -36,7 +40,11 @@ internal sealed class SettingReader(IConfigurationSection section)
     public void AddUnused(string what) => _unused.Add(what);
 
     public T Read<T>(string key, string defaultText, Func<string, T?> parse, string allowed)
-        where T : class => ReadValue<T?>(key, null, parse, allowed) ?? parse(defaultText)!;
+        where T : class
+    {
+        _defaults[key] = defaultText;
+        return ReadValue<T?>(key, null, parse, allowed) ?? parse(defaultText)!;
+    }
 
     public string Text(string key, string defaultValue) =>
         Read(key, defaultValue, text => string.IsNullOrWhiteSpace(text) ? null : text, "a non-empty string");
@@ -171,6 +179,7 @@ internal sealed class SettingReader(IConfigurationSection section)
 
     private T ReadValue<T>(string key, T defaultValue, Func<string, object?> parse, string allowed)
     {
+        _defaults.TryAdd(key, defaultValue);
         if (Raw(key) is not { } text)
         {
             return defaultValue;

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Architecture;
 
 /// <summary>
 /// Checks the "Category" trait, which decides whether the default run skips a test and whether a test is retried
-/// (docs/testing.md). A misspelled category would silently have no effect.
+/// (docs/internals/testing.md). A misspelled category would silently have no effect.
 /// </summary>
 public sealed class CategoriesTests
 {

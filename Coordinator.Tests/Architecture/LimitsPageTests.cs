@@ -7,10 +7,10 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>Checks that docs/limits.md matches the limits in the code.</summary>
+/// <summary>Checks that docs/reference/guarantees.md matches the limits in the code.</summary>
 public sealed class LimitsPageTests
 {
-    private static readonly string[] Page = File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "docs/limits.md"));
+    private static readonly string[] Page = File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "docs/reference/guarantees.md"));
 
     private static readonly StateSettings State = StateSettings.Default;
 
@@ -19,52 +19,52 @@ public sealed class LimitsPageTests
     /// </summary>
     private static readonly Dictionary<string, (string Row, string Limit)> Rows = new()
     {
-        [nameof(Limits.NameBytesMax)] = ("a name or a key", Bytes(Limits.NameBytesMax)),
-        [nameof(Limits.LabelBytesMax)] = ("a label", Bytes(Limits.LabelBytesMax)),
-        [nameof(Limits.ValueBytesMax)] = ("a value", Bytes(Limits.ValueBytesMax)),
-        [nameof(Limits.RequestBytesMax)] = ("a request", Bytes(Limits.RequestBytesMax)),
-        [nameof(Limits.TransactionOperationsMax)] = ("checks and steps", Number(Limits.TransactionOperationsMax)),
-        [nameof(Limits.TransactionAnswerBytesMax)] = ("values that a transaction reads", Bytes(Limits.TransactionAnswerBytesMax)),
-        [nameof(Limits.ResourcesPerRequestMax)] = ("locks and semaphores that are taken together", Number(Limits.ResourcesPerRequestMax)),
-        [nameof(Limits.PermitsMax)] = ("permits of a semaphore", Number(Limits.PermitsMax)),
-        [nameof(Limits.PageItemsMax)] = ("items on a page", Number(Limits.PageItemsMax)),
-        [nameof(Limits.TtlMin)] = ("time to live", Time(Limits.TtlMin)),
-        [nameof(Limits.TtlMax)] = ("time to live", Time(Limits.TtlMax)),
-        [nameof(Limits.WaitMax)] = ("a wait", Time(Limits.WaitMax)),
+        [nameof(Limits.NameBytesMax)] = ("Name or key", Bytes(Limits.NameBytesMax)),
+        [nameof(Limits.LabelBytesMax)] = ("Label,", Bytes(Limits.LabelBytesMax)),
+        [nameof(Limits.ValueBytesMax)] = ("Value size", Bytes(Limits.ValueBytesMax)),
+        [nameof(Limits.RequestBytesMax)] = ("Request size", Bytes(Limits.RequestBytesMax)),
+        [nameof(Limits.TransactionOperationsMax)] = ("Checks and steps", Number(Limits.TransactionOperationsMax)),
+        [nameof(Limits.TransactionAnswerBytesMax)] = ("Data read per transaction", Bytes(Limits.TransactionAnswerBytesMax)),
+        [nameof(Limits.ResourcesPerRequestMax)] = ("Locks and semaphores per acquire", Number(Limits.ResourcesPerRequestMax)),
+        [nameof(Limits.PermitsMax)] = ("Permits per semaphore", Number(Limits.PermitsMax)),
+        [nameof(Limits.PageItemsMax)] = ("Items per page", Number(Limits.PageItemsMax)),
+        [nameof(Limits.TtlMin)] = ("Session or lease TTL", Time(Limits.TtlMin)),
+        [nameof(Limits.TtlMax)] = ("Session or lease TTL", Time(Limits.TtlMax)),
+        [nameof(Limits.WaitMax)] = ("Finite wait", Time(Limits.WaitMax)),
         [nameof(Limits.HoldMax)] = ("`MaxHold`", Time(Limits.HoldMax)),
         [nameof(Limits.LockDelayMax)] = ("`LockDelay`", Time(Limits.LockDelayMax)),
-        [nameof(Limits.GroupsMax)] = ("groups |", Number(Limits.GroupsMax)),
-        [nameof(Limits.PeersPerGroupMax)] = ("peers of a group", Number(Limits.PeersPerGroupMax)),
+        [nameof(Limits.GroupsMax)] = ("Groups per cluster", Number(Limits.GroupsMax)),
+        [nameof(Limits.PeersPerGroupMax)] = ("Peers per group", Number(Limits.PeersPerGroupMax)),
 
-        [nameof(StateSettings.SessionsMax)] = ("sessions |", Number(State.SessionsMax)),
-        [nameof(StateSettings.LeasesMax)] = ("leases |", Number(State.LeasesMax)),
-        [nameof(StateSettings.HoldingsPerSession)] = ("what one session holds", Number(State.HoldingsPerSession)),
-        [nameof(StateSettings.WaitersPerResource)] = ("waiters for one name", Number(State.WaitersPerResource)),
-        [nameof(StateSettings.ReentriesPerHolding)] = ("entries of one session", Number(State.ReentriesPerHolding)),
-        [nameof(StateSettings.OpenRequestsPerSession)] = ("requests of one session", Number(State.OpenRequestsPerSession)),
-        [nameof(StateSettings.KeysPerSession)] = ("keys that end with one session", Number(State.KeysPerSession)),
-        [nameof(StateSettings.KeysPerRevision)] = ("keys that one request changes", Number(State.KeysPerRevision)),
-        [nameof(StateSettings.HistoryRevisions)] = ("revisions that are kept", Number(State.HistoryRevisions)),
-        [nameof(StateSettings.HistoryAgeUs)] = ("age of a revision", Time(TimeSpan.FromMicroseconds(State.HistoryAgeUs))),
-        [nameof(StateSettings.HistoryBytes)] = ("keys and replaced values", Bytes(State.HistoryBytes)),
-        [nameof(StateSettings.ForcedReleasesKept)] = ("forced releases", Number(State.ForcedReleasesKept)),
+        [nameof(StateSettings.SessionsMax)] = ("Sessions |", Number(State.SessionsMax)),
+        [nameof(StateSettings.LeasesMax)] = ("Leases |", Number(State.LeasesMax)),
+        [nameof(StateSettings.HoldingsPerSession)] = ("Grants and waits per session", Number(State.HoldingsPerSession)),
+        [nameof(StateSettings.WaitersPerResource)] = ("Waiters per name", Number(State.WaitersPerResource)),
+        [nameof(StateSettings.ReentriesPerHolding)] = ("Reentries per lock", Number(State.ReentriesPerHolding)),
+        [nameof(StateSettings.OpenRequestsPerSession)] = ("Unconfirmed requests per session", Number(State.OpenRequestsPerSession)),
+        [nameof(StateSettings.KeysPerSession)] = ("Bound keys per session", Number(State.KeysPerSession)),
+        [nameof(StateSettings.KeysPerRevision)] = ("Keys changed per request", Number(State.KeysPerRevision)),
+        [nameof(StateSettings.HistoryRevisions)] = ("History revisions", Number(State.HistoryRevisions)),
+        [nameof(StateSettings.HistoryAgeUs)] = ("History age", Time(TimeSpan.FromMicroseconds(State.HistoryAgeUs))),
+        [nameof(StateSettings.HistoryBytes)] = ("History size", Bytes(State.HistoryBytes)),
+        [nameof(StateSettings.ForcedReleasesKept)] = ("Forced releases", Number(State.ForcedReleasesKept)),
 
-        [nameof(AccessRules.RolesMax)] = ("roles of a policy", Number(AccessRules.RolesMax)),
-        [nameof(AccessRules.GrantsMax)] = ("grants of all roles", Number(AccessRules.GrantsMax)),
-        [nameof(AccessRules.BoundMax)] = ("identities and groups that all bindings name", Number(AccessRules.BoundMax)),
-        [nameof(AccessRules.GroupsMax) + " of an identity"] = ("groups of one identity", Number(AccessRules.GroupsMax)),
-        [nameof(AccessRules.AuditKeptMax)] = ("records of the audit log", Number(AccessRules.AuditKeptMax)),
-        [nameof(QuotaRules.QuotasMax)] = ("quotas |", Number(QuotaRules.QuotasMax)),
-        [nameof(AccessTokenTable.TokensMax)] = ("access tokens", Number(AccessTokenTable.TokensMax)),
+        [nameof(AccessRules.RolesMax)] = ("Roles per policy", Number(AccessRules.RolesMax)),
+        [nameof(AccessRules.GrantsMax)] = ("Grants across all roles", Number(AccessRules.GrantsMax)),
+        [nameof(AccessRules.BoundMax)] = ("Identities and groups across all bindings", Number(AccessRules.BoundMax)),
+        [nameof(AccessRules.GroupsMax) + " of an identity"] = ("Groups per identity", Number(AccessRules.GroupsMax)),
+        [nameof(AccessRules.AuditKeptMax)] = ("Audit records", Number(AccessRules.AuditKeptMax)),
+        [nameof(QuotaRules.QuotasMax)] = ("Quotas |", Number(QuotaRules.QuotasMax)),
+        [nameof(AccessTokenTable.TokensMax)] = ("Access tokens", Number(AccessTokenTable.TokensMax)),
 
-        [nameof(HoldingTable.KeptOutMax)] = ("names kept from everybody", Number(HoldingTable.KeptOutMax)),
-        [nameof(ReplicaOptions.ConfigurationLimit)] = ("keys and values", Bytes(ReplicaOptions.ConfigurationLimit)),
-        [nameof(ReplicaOptions.StateBytesMax)] = ("all of that with sessions", Bytes(new ReplicaOptions().StateBytesMax)),
+        [nameof(HoldingTable.KeptOutMax)] = ("Names blocked by", Number(HoldingTable.KeptOutMax)),
+        [nameof(ReplicaOptions.ConfigurationLimit)] = ("Configuration size", Bytes(ReplicaOptions.ConfigurationLimit)),
+        [nameof(ReplicaOptions.StateBytesMax)] = ("Total state", Bytes(new ReplicaOptions().StateBytesMax)),
 
-        [nameof(HttpInterfaceOptions.ConnectionsMax)] = ("connections to one server", Number(new HttpInterfaceOptions().ConnectionsMax)),
-        [nameof(HttpInterfaceOptions.StreamsMax)] = ("watches and event streams", Number(new HttpInterfaceOptions().StreamsMax)),
+        [nameof(HttpInterfaceOptions.ConnectionsMax)] = ("Connections per server", Number(new HttpInterfaceOptions().ConnectionsMax)),
+        [nameof(HttpInterfaceOptions.StreamsMax)] = ("HTTP streams per server", Number(new HttpInterfaceOptions().StreamsMax)),
         [nameof(HttpInterfaceOptions.OpenRequestsPerConnectionMax)] =
-            ("requests of one connection", Number(new HttpInterfaceOptions().OpenRequestsPerConnectionMax)),
+            ("Open requests per connection", Number(new HttpInterfaceOptions().OpenRequestsPerConnectionMax)),
     };
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Architecture;
 /// </summary>
 public sealed partial class PageLinksTests
 {
-    private static readonly string[] Named = [".cs", ".yml", ".yaml", ".tpl", ".json", ".service", ".csproj", ".targets", ""];
+    private static readonly string[] Named = [".cs", ".yml", ".yaml", ".tpl", ".json", ".service", ".csproj", ".targets", ".props", ".js", ".md", ""];
 
     [Fact]
     public void Every_link_in_a_page_points_to_an_existing_file_and_heading()
@@ -48,11 +48,11 @@ public sealed partial class PageLinksTests
 
     /// <summary>
     /// Returns the heading anchors as GitHub generates them: lowercase, without punctuation, with hyphens for spaces
-    /// and with a numeric suffix on duplicates.
+    /// and with a numeric suffix on duplicates. Explicit HTML anchors are included.
     /// </summary>
     private static HashSet<string> HeadingsIn(string text)
     {
-        HashSet<string> headings = [];
+        HashSet<string> headings = [.. Anchor().Matches(text).Select(anchor => anchor.Groups[1].Value)];
         foreach (Match heading in Heading().Matches(text))
         {
             string name = Sign().Replace(LinkText().Replace(heading.Groups[1].Value, "$1").Trim().ToLowerInvariant(), "").Replace(' ', '-');
@@ -69,6 +69,9 @@ public sealed partial class PageLinksTests
     [GeneratedRegex(@"\]\((?![a-z]+:)(?<path>[^)#\s]*)(?:#(?<heading>[^)\s]+))?\)")]
     private static partial Regex Link();
 
+    [GeneratedRegex("<a id=\"([^\"]+)\">")]
+    private static partial Regex Anchor();
+
     [GeneratedRegex(@"^#+ (.*)$", RegexOptions.Multiline)]
     private static partial Regex Heading();
 
@@ -81,6 +84,6 @@ public sealed partial class PageLinksTests
     [GeneratedRegex(@"`((?:Coordinator\.|engine/|integrations/|tools/)[A-Za-z./]+)`")]
     private static partial Regex Folder();
 
-    [GeneratedRegex(@"\bdocs/[a-z-]+\.md\b")]
+    [GeneratedRegex(@"\bdocs/[a-z/-]+\.md\b")]
     private static partial Regex PageName();
 }

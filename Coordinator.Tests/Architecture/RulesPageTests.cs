@@ -4,12 +4,12 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Checks that docs/rules.md contains every cited rule, and that the types and files listed as enforcing each rule
+/// Checks that docs/internals/safety-rules.md contains every cited rule, and that the types and files listed as enforcing each rule
 /// exist.
 /// </summary>
 public sealed partial class RulesPageTests
 {
-    private const string PagePath = "docs/rules.md";
+    private const string PagePath = "docs/internals/safety-rules.md";
 
     private static readonly string[] Extensions = [".cs", ".md", ".proto", ".sql", ".sh", ".yaml", ".props", ".json", ""];
 
@@ -51,7 +51,7 @@ public sealed partial class RulesPageTests
         // Splitting at the headings yields the rule number and the rule text alternately.
         for (int i = 0; i < sections.Length; i += 2)
         {
-            string[] holders = [.. Name().Matches(HeldIn().Match(sections[i + 1]).Value).Select(match => match.Groups[1].Value)];
+            string[] holders = [.. Name().Matches(EnforcedIn().Match(sections[i + 1]).Value).Select(match => match.Groups[1].Value)];
             Assert.True(holders.Length > 0, $"Rule {sections[i]} lists no type or file that enforces it.");
             Assert.All(holders, name => Assert.True(
                 name.Contains('/', StringComparison.Ordinal)
@@ -82,8 +82,8 @@ public sealed partial class RulesPageTests
     [GeneratedRegex(@"\d+")]
     private static partial Regex Digits();
 
-    [GeneratedRegex(@"\*\*Held in\*\*.*?(?=\n\n|\z)", RegexOptions.Singleline)]
-    private static partial Regex HeldIn();
+    [GeneratedRegex(@"\*\*Enforced in\*\*.*?(?=\n\n|\z)", RegexOptions.Singleline)]
+    private static partial Regex EnforcedIn();
 
     [GeneratedRegex("`([^`]+)`")]
     private static partial Regex Name();

@@ -27,6 +27,10 @@ public sealed class TimeTextTests
     [InlineData("yesterday 18:30", "2026-12-21 18:30:00 +01:00")]
     [InlineData("yesterday", "2026-12-21 00:00:00 +01:00")]
     [InlineData("1h ago", "2026-12-22 02:00:00 +01:00")]
+    [InlineData("1h", "2026-12-22 02:00:00 +01:00")]
+    [InlineData("1h30m", "2026-12-22 01:30:00 +01:00")]
+    [InlineData("2 days", "2026-12-20 03:00:00 +01:00")]
+    [InlineData("2am", "2026-12-22 02:00:00 +01:00")]
     [InlineData("now", "2026-12-22 03:00:00 +01:00")]
     public void A_time_without_a_zone_uses_the_local_time_zone(string text, string taken)
     {

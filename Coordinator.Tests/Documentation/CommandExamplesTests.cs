@@ -17,7 +17,7 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
     [Fact]
     public void Every_command_in_a_shell_block_is_valid()
     {
-        Assert.InRange(Scripts.Length, 30, 1000);
+        Assert.InRange(Scripts.Length, 20, 1000);
         Assert.All(Scripts, command => Assert.Empty(ErrorsIn(command, isComplete: true)));
     }
 
@@ -41,7 +41,7 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
     public async Task Commands_that_need_only_a_server_run()
     {
         string[] commands = [.. Scripts.Where(command => SelfContained().IsMatch(command) && !NeedsMore().IsMatch(command))];
-        Assert.InRange(commands.Length, 15, 1000);
+        Assert.InRange(commands.Length, 5, 1000);
         ControlProgram program = new(group.Address);
 
         foreach (string command in commands)

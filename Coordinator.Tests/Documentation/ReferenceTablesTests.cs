@@ -6,6 +6,7 @@ using Coordinator.Client;
 using Coordinator.Control;
 using Coordinator.Installation;
 using Coordinator.Silo.Hosting;
+using Coordinator.Silo.Telemetry;
 using Coordinator.Tests.Telemetry;
 using Microsoft.Extensions.Logging;
 
@@ -97,7 +98,7 @@ public sealed partial class ReferenceTablesTests
         [
             .. Instruments.OfCoordinator().Select(instrument => new[]
             {
-                $"`{instrument.Name}`<br>`{Server.Telemetry.PrometheusNames.Of(instrument)}`", instrument.Unit!.Trim('{', '}'), instrument.Description!,
+                $"`{instrument.Name}`<br>`{PrometheusNames.Of(instrument)}`", instrument.Unit!.Trim('{', '}'), instrument.Description!,
             }),
         ];
         Assert.InRange(rows.Length, 25, 1000);

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
 /// Three servers of the cluster host that start unsecured, with no TLS, no access control and a secret that must be
-/// rotated. Each round performs a rolling restart with new options, as encryption.md and access.md describe.
+/// rotated. Each round performs a rolling restart with new options, as docs/operations/security.md describes.
 /// </summary>
 internal sealed class ClosingCluster : IAsyncDisposable
 {

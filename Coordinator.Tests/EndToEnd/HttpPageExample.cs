@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// One curl command from docs/http.md and the response shown below it. The words and structure of the actual response
+/// One curl command from docs/reference/http.md and the response shown below it. The words and structure of the actual response
 /// must match the page. Numbers can differ, and "…" matches anything. A command that ends with "&amp;" has no response
 /// on the page.
 /// </summary>
@@ -27,7 +27,7 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
                 ? new HttpPageExample(command, answer)
                 : example.TrimEnd().EndsWith(" &", StringComparison.Ordinal)
                 ? new HttpPageExample(example.TrimEnd(), "")
-                : throw new FormatException($"docs/http.md shows no response for this example: {example}")),
+                : throw new FormatException($"docs/reference/http.md shows no response for this example: {example}")),
     ];
 
     /// <summary>

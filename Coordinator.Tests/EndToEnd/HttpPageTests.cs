@@ -6,13 +6,13 @@ using Coordinator.Tests.Silo;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Verifies docs/http.md by running each of its examples unchanged and in order against a real server.
+/// Verifies docs/reference/http.md by running each of its examples unchanged and in order against a real server.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Processes")]
 public sealed class HttpPageTests
 {
-    private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs", "http.md"));
+    private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs/reference/http.md"));
 
     [Fact]
     [Trait("Category", "Long")]

@@ -280,8 +280,9 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     [Fact]
     public void The_documented_script_matches_the_install_script()
     {
-        string shown = ProjectFiles.Read("docs/fences.md").Split("```sql\n").Single(part => part.Contains("$install$", StringComparison.Ordinal));
-        Assert.Equal(NpgsqlFences.InstallScript.ReplaceLineEndings("\n"), shown.Split("```")[0]);
+        const string Script = "integrations/Coordinator.Fences.Npgsql/install.sql";
+        Assert.Contains($"`{Script}`", ProjectFiles.Read("docs/guides/fencing.md"), StringComparison.Ordinal);
+        Assert.Equal(NpgsqlFences.InstallScript.ReplaceLineEndings("\n"), ProjectFiles.Read(Script));
     }
 
     private async Task AssertAsync(string resource, long token, long floor)

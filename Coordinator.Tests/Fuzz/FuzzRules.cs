@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Fuzz;
 /// <summary>The invariants that every response must satisfy, regardless of the request.</summary>
 internal static class FuzzRules
 {
-    // The statuses that Kestrel returns without a body, before the request reaches Coordinator (docs/http.md).
+    // The statuses that Kestrel returns without a body, before the request reaches Coordinator (docs/reference/http.md).
     private static readonly HttpStatusCode[] OfTheServer =
     [
         HttpStatusCode.BadRequest, HttpStatusCode.RequestUriTooLong, HttpStatusCode.RequestHeaderFieldsTooLarge,

@@ -53,7 +53,7 @@ public sealed class ProgramSearchTests : IDisposable
         StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => FindAsync(dataMajor: 14));
         Assert.Contains("PostgreSQL 14", refusal.Message, StringComparison.Ordinal);
         Assert.Contains("17.1", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("docs/upgrading.md", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("docs/operations/upgrades.md", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -5,7 +5,7 @@ using Xunit.Sdk;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Checks random policies, callers and requests against docs/access.md. Each caller gets exactly the documented access,
+/// Checks random policies, callers and requests against docs/operations/security.md. Each caller gets exactly the documented access,
 /// and a rejection is the same whether or not the resource exists.
 /// </summary>
 public sealed class AccessPropertyTests

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Checks random job commands against a model of <c>docs/state.md</c>. It includes replicas that are loaded from
+/// Checks random job commands against a model of <c>docs/internals/architecture.md</c>. It includes replicas that are loaded from
 /// intermediate snapshots and groups that start below the feature level for jobs.
 /// </summary>
 public sealed class JobPropertyTests

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A line-by-line reference implementation of the permissions that docs/access.md specifies for each request.
+/// A line-by-line reference implementation of the permissions that docs/operations/security.md specifies for each request.
 /// </summary>
 internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
 {

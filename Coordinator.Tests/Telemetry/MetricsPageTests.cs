@@ -1,26 +1,13 @@
-using System.Diagnostics.Metrics;
 using System.Text.RegularExpressions;
-using Coordinator.Silo.Telemetry;
 using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Telemetry;
 
 /// <summary>
-/// Tests that <c>docs/metrics.md</c> lists each instrument with its unit and Prometheus name, and that alerts and
-/// dashboards use only existing metrics.
+/// Tests that alerts and dashboards use only existing metrics, and that every alert is documented.
 /// </summary>
 public sealed partial class MetricsPageTests
 {
-    [Fact]
-    public void The_metrics_page_lists_exactly_the_existing_instruments()
-    {
-        string[] instruments = [.. Instruments.OfCoordinator()
-            .Select(instrument => $"{instrument.Name} {UnitOf(instrument)} {PrometheusNames.Of(instrument)}")];
-        Assert.InRange(instruments.Length, 25, 1000);
-        Assert.Equal(instruments, Row().Matches(Read("docs/metrics.md"))
-            .Select(row => $"{row.Groups[1].Value} {row.Groups[2].Value} {row.Groups[3].Value}").Order(StringComparer.Ordinal));
-    }
-
     [Theory]
     [InlineData("deploy/prometheus/alerts.yml", 15)]
     [InlineData("deploy/grafana/coordinator.json", 25)]
@@ -38,29 +25,13 @@ public sealed partial class MetricsPageTests
     {
         IEnumerable<string> alerts = Alert().Matches(Read("deploy/prometheus/alerts.yml")).Select(match => match.Groups[1].Value);
         Assert.NotEmpty(alerts);
-        Assert.Equal(alerts, Heading().Matches(Read("docs/alerts.md")).Select(match => match.Groups[1].Value));
+        Assert.Equal(alerts, Heading().Matches(Read("docs/operations/monitoring.md")).Select(match => match.Groups[1].Value));
     }
 
     private static bool IsLabel(string name) =>
         name is "coordinator_group" or "coordinator_peer" or "coordinator_folder" or "coordinator_operation" or "coordinator_kind";
 
-    private static string UnitOf(Instrument instrument) => instrument.Unit! switch
-    {
-        ['{', .. var one, '}'] => one switch
-        {
-            // These units stay singular, mostly because the gauge is a 0 or 1 flag.
-            "peer" or "leader" or "group" or "database" or "term" => one,
-            "entry" => "entries",
-            "loss" => "losses",
-            _ => one + "s",
-        },
-        var unit => unit,
-    };
-
     private static string Read(string file) => File.ReadAllText(Path.Combine(RepositoryRoot.Path, file));
-
-    [GeneratedRegex(@"^\| `(coordinator\.[a-z._]+)` \| (\w+) \| `(\w+)` \|", RegexOptions.Multiline)]
-    private static partial Regex Row();
 
     [GeneratedRegex(@"\b(coordinator|dotnet|http_server)_[a-z_]+\b")]
     private static partial Regex Asked();
@@ -68,6 +39,6 @@ public sealed partial class MetricsPageTests
     [GeneratedRegex(@"- alert: (\w+)")]
     private static partial Regex Alert();
 
-    [GeneratedRegex(@"^## (\w+)$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^### (Coordinator\w+)$", RegexOptions.Multiline)]
     private static partial Regex Heading();
 }

@@ -1,4 +1,4 @@
-# Coordinator alerts for the `rule_files` setting of Prometheus. See docs/alerts.md for how to respond to each alert.
+# Coordinator alerts for the `rule_files` setting of Prometheus. See docs/operations/monitoring.md for how to respond to each alert.
 # The rules expect the servers to be scraped as the job "coordinator" at least once a minute. Metrics that only a
 # group's leader reports have a gap when the leader changes. last_over_time bridges the gap, so that a pending or firing
 # alert is not reset.

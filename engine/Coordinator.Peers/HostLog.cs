@@ -150,11 +150,11 @@ internal static partial class HostLog
     public static partial void ForeignEnvelope(ILogger log, string silo, PeerKey peer, string owner);
 
     [LoggerMessage(3040, LogLevel.Critical,
-        "The database of peer {Peer} was rolled back, and the peer no longer participates in its group: {Why} Replace it with a new peer. If all databases of the group were restored, create a new cluster from them (see docs/backup.md, \"All databases were restored\")")]
+        "The database of peer {Peer} was rolled back, and the peer no longer participates in its group: {Why} Replace it with a new peer. If all databases of the group were restored, create a new cluster from them (see docs/operations/backup.md, \"All databases were restored\")")]
     public static partial void StorageWentBack(ILogger log, PeerKey peer, string why);
 
     [LoggerMessage(3046, LogLevel.Warning,
-        "Coordinator:TrustStorage is set, so this start skips the check for rolled-back databases. If all databases were restored, tokens and locks will be issued twice unless you block clients, save the groups and restore them as a new cluster (see docs/backup.md, \"All databases were restored\"). Remove the option before the next start")]
+        "Coordinator:TrustStorage is set, so this start skips the check for rolled-back databases. If all databases were restored, tokens and locks will be issued twice unless you block clients, save the groups and restore them as a new cluster (see docs/operations/backup.md, \"All databases were restored\"). Remove the option before the next start")]
     public static partial void StorageTrusted(ILogger log);
 
     [LoggerMessage(3047, LogLevel.Error, "{Lost} of {Groups} groups have no quorum and cannot grant locks or change settings. Missing peers: {Missing}")]

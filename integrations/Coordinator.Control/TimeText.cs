@@ -11,7 +11,7 @@ namespace Coordinator.Control;
 /// </summary>
 internal static partial class TimeText
 {
-    public const string Examples = "\"2026-12-20 14:00\", 02:13, \"yesterday 18:30\", \"2026-12-20T13:00:00Z\", \"14:00 Europe/Berlin\" or \"1h ago\"";
+    public const string Examples = "\"2026-12-20 14:00\", 02:13, \"yesterday 18:30\", \"2026-12-20T13:00:00Z\", \"14:00 Europe/Berlin\", 1h or \"1h ago\"";
 
     private const DateTimeStyles Loosely = DateTimeStyles.AllowWhiteSpaces;
 
@@ -36,7 +36,7 @@ internal static partial class TimeText
         string rest = text.Trim();
         if (rest.Equals("now", StringComparison.OrdinalIgnoreCase))
             return new ReadTime(TimeZoneInfo.ConvertTime(now, machine), machine, IsMachines: true);
-        if (Ago().Match(rest) is { Success: true } ago && DurationText.Parse(ago.Groups[1].Value) is { } span)
+        if (Ago().Match(rest) is { Success: true } ago && DurationText.Parse(ago.Groups["duration"].Value) is { } span)
             return new ReadTime(TimeZoneInfo.ConvertTime(now - span, machine), machine, IsMachines: true);
         (TimeSpan? offset, TimeZoneInfo? named) = TakeZone(ref rest);
         TimeZoneInfo zone = named ?? machine;
@@ -109,7 +109,8 @@ internal static partial class TimeText
     [GeneratedRegex(@"(?<=\d)T(?=\d)|\s+at\s+|,\s*|\s+", RegexOptions.IgnoreCase)]
     private static partial Regex Between();
 
-    [GeneratedRegex(@"^(.+?)\s+ago$", RegexOptions.IgnoreCase)]
+    // Without "ago", a duration must end in a unit, because 02:13 is a time of day.
+    [GeneratedRegex(@"^(?<duration>.+?)\s+ago$|^(?<duration>[^:]+[a-z])$", RegexOptions.IgnoreCase)]
     private static partial Regex Ago();
 
     // Match an offset only after a time of day, so that the end of 2026-12-20 is not mistaken for one.

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 // curl -X PUT http://127.0.0.1:7400/v1/config/samples/greeter/Greeting/Text -H 'Content-Type: text/plain' -d 'Good
 // evening'
 //   curl http://127.0.0.1:5000
-// To validate a change before it takes effect, see docs/releases.md.
+// To validate a change before it takes effect, see docs/guides/rollouts.md.
 WebApplicationBuilder builder = WebApplication.CreateBuilder(args);
 builder.Configuration.AddCoordinator("samples/greeter/");
 builder.Services.AddOptions<Greeting>().BindConfiguration("Greeting").ValidateDataAnnotations();

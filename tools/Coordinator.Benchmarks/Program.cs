@@ -32,7 +32,7 @@ static int Usage()
         Coordinator.Benchmarks: side-by-side measurements in one run.
 
           compare [OPTION VALUE]...                compare three silos of each host with three etcd members and with plain
-                                                   PostgreSQL; see docs/performance.md
+                                                   PostgreSQL; see docs/reference/performance.md
           smoke [--seconds N] [--listen ADDRESS]   rate, p50 and p99 of acquire+release and put with 1 and 100 workers, through
                                                    the client, against a new silo (or the one at ADDRESS)
           stages [--seconds N]                     latency breakdown of a put on three Orleans silos, with 1 and 100 workers:

@@ -36,14 +36,14 @@ internal static class OptionsReader
             ? throw new StartupException(ExitCode.BadOptions, string.Join('\n', settings.Problems))
             : options with
             {
-                Unused = [.. settings.Unused, .. UnusedSettings.Find((IConfigurationRoot)configuration, Names())],
+                Unused = [.. settings.Unused, .. UnusedSettings.Find((IConfigurationRoot)configuration, Definitions().Keys)],
                 OpenPortWarning = FindOpenPortWarning(options),
                 Notes = settings.Notes,
             };
     }
 
-    /// <summary>Returns the names of all options. A list is represented by its first element.</summary>
-    internal static IReadOnlyCollection<string> Names()
+    /// <summary>Returns the name and default value of every option. A list is represented by its first item.</summary>
+    internal static Dictionary<string, object?> Definitions()
     {
         string[] lists = ["AllowedHosts:0", "AllowedOrigins:0", "Orleans:CertificateNames:0", "Orleans:Databases:0", "Cluster:Silos:0:Id"];
         IConfiguration all = new ConfigurationBuilder()
@@ -51,7 +51,7 @@ internal static class OptionsReader
             .Build();
         SettingReader settings = new(all.GetSection(CoordinatorOptions.SectionName));
         Read(all, settings);
-        return settings.Names;
+        return settings.Names.ToDictionary(name => name, settings.Defaults.GetValueOrDefault);
     }
 
     /// <summary>

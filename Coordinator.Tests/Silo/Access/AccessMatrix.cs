@@ -4,7 +4,7 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// The roles that are allowed to perform one operation, as specified in docs/access.md. Operators are always allowed.
+/// The roles that are allowed to perform one operation, as specified in docs/operations/security.md. Operators are always allowed.
 /// </summary>
 /// <param name="Own">The roles that are allowed on their granted names and with their own session.</param>
 /// <param name="Others">The roles that are allowed on other names and with another identity's session.</param>

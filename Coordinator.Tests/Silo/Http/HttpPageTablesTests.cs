@@ -7,7 +7,7 @@ using Coordinator.Tests.Architecture;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests that <c>docs/http.md</c> lists each route with its fields, and each HTTP status with its error codes.
+/// Tests that <c>docs/reference/http.md</c> lists each route with its fields, and each HTTP status with its error codes.
 /// </summary>
 public sealed partial class HttpPageTablesTests : IAsyncLifetime
 {
@@ -18,7 +18,7 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
         ["*read*"] = ["consistency", "group"],
     };
 
-    private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs", "http.md"));
+    private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs/reference/http.md"));
 
     private static readonly (string Route, string Query, string[] Fields, string[] Codes)[] Rows =
     [

@@ -44,7 +44,7 @@ operatorToken:
 allowedHosts: []
 
 # Server options by their name under "Coordinator", for example {Groups: 16, "Backup:Folder": /backup}. See
-# docs/options.md.
+# docs/reference/options.md.
 options: {}
 
 # Additional environment variables, volumes and mounts, in Kubernetes syntax.

@@ -137,7 +137,7 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
             : $" Found: {string.Join(", ", found.Select(p => $"{p.Version} in {p.Folder}"))}.";
         string change = dataMajor is null
             ? ""
-            : "\n  - switch to another version: see \"Another version of PostgreSQL\" in docs/upgrading.md";
+            : "\n  - switch to another version: see \"Upgrade a private PostgreSQL\" in docs/operations/upgrades.md";
         return $"""
             {wanted} was not found {where}.{others}
             Do one of the following:

@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A simple reference model of scheduled jobs, following docs/state.md. It determines which runs can start, which
+/// A simple reference model of scheduled jobs, following docs/internals/architecture.md. It determines which runs can start, which
 /// schedule is current and which requests must be rejected.
 /// </summary>
 /// <param name="isHeld">

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A simple reference implementation of an access policy, following docs/access.md and independent of the product's
+/// A simple reference implementation of an access policy, following docs/operations/security.md and independent of the product's
 /// implementation.
 /// </summary>
 internal sealed class PlainPolicy(AccessPolicy policy)

@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A simple reference implementation of quotas, following docs/access.md and independent of the product's
+/// A simple reference implementation of quotas, following docs/operations/security.md and independent of the product's
 /// implementation.
 /// </summary>
 internal static class PlainQuotas

@@ -29,7 +29,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "coordinator.certificateSecret" -}}
 {{- if .Values.tls.existingSecret }}{{ .Values.tls.existingSecret }}
 {{- else if .Values.tls.certManager.issuer }}{{ include "coordinator.name" . }}-certificate
-{{- else }}{{ fail "Set tls.existingSecret or tls.certManager.issuer. Connections to and between the servers require TLS. See docs/containers.md for the commands." }}
+{{- else }}{{ fail "Set tls.existingSecret or tls.certManager.issuer. Connections to and between the servers require TLS. See docs/operations/containers.md for the commands." }}
 {{- end }}
 {{- end }}
 

@@ -10,7 +10,7 @@ const QUORUM_CHECK_MS = 2000;
 /** Whether reads use this server's local state because the cluster has no quorum. */
 let lacksQuorum = false;
 
-/** A failed request. `code` is an error code from docs/http.md, or 'Unreachable' if the server did not respond. */
+/** A failed request. `code` is an error code from docs/reference/http.md, or 'Unreachable' if the server did not respond. */
 export class Refusal extends Error {
   constructor(code, detail, status = 0) {
     super(detail);

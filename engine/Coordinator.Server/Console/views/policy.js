@@ -1,4 +1,4 @@
-// Edits the whole access policy as JSON, in the format that docs/access.md describes.
+// Edits the whole access policy as JSON, in the format that docs/operations/security.md describes.
 
 import { read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';

@@ -6,10 +6,10 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 
-namespace Coordinator.Tests.Client;
+namespace Coordinator.Tests.Documentation;
 
-/// <summary>The examples from docs/testkit.md and the test kit's README. They run as tests.</summary>
-public sealed class PageExamplesOfTesting
+/// <summary>The examples from docs/guides/testing.md and the test kit's README. They run as tests.</summary>
+public sealed class TestingGuideTests
 {
     [Fact]
     public async Task A_paused_worker_cannot_overwrite_newer_data()

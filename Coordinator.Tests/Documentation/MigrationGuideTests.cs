@@ -1,25 +1,25 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Coordinator.Tests.Client;
+using Coordinator.Tests.Control;
 using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Raft;
 
-namespace Coordinator.Tests.Control;
+namespace Coordinator.Tests.Documentation;
 
-/// <summary>Checks that the examples in docs/moving.md behave as the page describes.</summary>
-public sealed partial class MovingPageTests(ServedGroup group) : IClassFixture<ServedGroup>
+/// <summary>Checks that the examples in docs/guides/migrating.md behave as the page describes.</summary>
+public sealed partial class MigrationGuideTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     [Fact]
     public async Task All_calls_and_commands_on_the_page_succeed()
     {
-        await PageExamples.MovingAsync(group.Client);
+        await MigrationExamples.RunAsync(group.Client);
 
         string folder = Directory.CreateTempSubdirectory("moving-").FullName;
         await File.WriteAllTextAsync(Path.Combine(folder, "exported.json"), """{ "Shop": { "Currency": "EUR" } }""");
         long revision = (await group.Client.Configuration.PutAsync("app/size", "11")).Revision;
         // The job has run, and its minimum hold time prevents a second run.
         Assert.Null(await group.Client.Locks.TryAcquireAsync("jobs/nightly"));
-        string[] commands = [.. Command().Matches(ProjectFiles.Read("docs/moving.md")).Select(match => match.Groups[1].Value)];
+        string[] commands = [.. Command().Matches(ProjectFiles.Read("docs/guides/migrating.md")).Select(match => match.Groups[1].Value)];
         Assert.InRange(commands.Length, 10, 50);
         ControlProgram program = new(group.Address);
         foreach (string command in commands)
@@ -34,6 +34,19 @@ public sealed partial class MovingPageTests(ServedGroup group) : IClassFixture<S
         }
         Directory.Delete(folder, recursive: true);
     }
+
+    [Fact]
+    public void All_calls_in_the_tables_are_part_of_the_examples()
+    {
+        string examples = ProjectFiles.Read("Coordinator.Tests/Documentation/MigrationExamples.cs");
+        string[] calls = [.. Call().Matches(ProjectFiles.Read("docs/guides/migrating.md")).Select(match => match.Groups[1].Value)];
+
+        Assert.InRange(calls.Length, 10, 50);
+        Assert.All(calls, call => Assert.Contains(call, examples, StringComparison.Ordinal));
+    }
+
+    [GeneratedRegex(@"`((?:client|builder)\.[^`]+)`")]
+    private static partial Regex Call();
 
     [GeneratedRegex("`coordctl ([^`]+)`")]
     private static partial Regex Command();

@@ -2,29 +2,31 @@ using Coordinator.Client;
 using Coordinator.Configuration;
 using Microsoft.AspNetCore.Builder;
 
-namespace Coordinator.Tests.Client;
+namespace Coordinator.Tests.Documentation;
 
 /// <summary>
-/// Examples from docs/moving.md. The tests also run them, against a group in which their names are unused.
+/// Examples from docs/guides/migrating.md. The tests also run them, against a group in which their names are unused.
 /// </summary>
-internal static partial class PageExamples
+internal static class MigrationExamples
 {
-    internal static async Task MovingAsync(CoordinatorClient client)
+    internal static async Task RunAsync(CoordinatorClient client)
     {
-        long revision = (await client.Configuration.PutAsync("app/colour", "green")).Revision;
-        Assert.Equal("green", (await client.Configuration.GetAsync("app/colour", new() { Revision = revision }))!.GetString());
+        long revision = (await client.Configuration.PutAsync("app/color", "green")).Revision;
+        Assert.Equal("green", (await client.Configuration.GetAsync("app/color", new() { Revision = revision }))!.GetString());
         await client.Configuration.PutAsync("nodes/7", "10.0.0.7", new() { BindToSession = true });
 
         TransactionResult changed = await client.Configuration.Transaction()
-            .If(Check.Version("app/colour").Is(1), Check.Missing("app/size"))
-            .Then(Step.Put("app/colour", "blue"), Step.Put("app/size", "10"))
-            .Else(Step.Get("app/colour"))
+            .If(Check.Version("app/color").Is(1), Check.Missing("app/size"))
+            .Then(Step.Put("app/color", "blue"), Step.Put("app/size", "10"))
+            .Else(Step.Get("app/color"))
             .ExecuteAsync();
         Assert.True(changed.Succeeded);
         await Assert.ThrowsAsync<ConditionFailedException>(() =>
-            client.Configuration.PutAsync("app/colour", "red", new() { ExpectedRevision = revision }));
+            client.Configuration.PutAsync("app/color", "red", new() { ExpectedRevision = revision }));
 
         await using (LockHandle held = await client.Locks.AcquireAsync("orders/42"))
+            Assert.True(held.IsHeld);
+        await using (LockHandle held = await client.Locks.AcquireAsync("orders/42", TimeSpan.FromSeconds(30)))
             Assert.True(held.IsHeld);
         await using (LockHandle held = await client.Locks.AcquireAsync("orders/42", new AcquireOptions { LockDelay = TimeSpan.FromSeconds(15) }))
             Assert.True(held.IsHeld);
@@ -38,11 +40,11 @@ internal static partial class PageExamples
 
         Task<ConfigUpdate> next = client.Configuration.WatchPrefixAsync("app/").FirstAsync().AsTask();
         while (!next.IsCompleted)
-            await client.Configuration.PutAsync("app/colour", "white");
+            await client.Configuration.PutAsync("app/color", "white");
         Assert.Equal("white", Assert.Single((await next).Changes).Entry!.GetString());
     }
 
-    internal static void MovingApplication(WebApplicationBuilder builder)
+    internal static void Configure(WebApplicationBuilder builder)
     {
         builder.Configuration.AddCoordinator("app/");
         builder.Configuration.AddCoordinator("app-production/");
