@@ -12,7 +12,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Documentation;
 
-/// <summary>Generates the tables of the reference pages from the program. See <see cref="GeneratedTable"/>.</summary>
+/// <summary>Generates the tables of the reference pages from the program. See <see cref="GeneratedSection"/>.</summary>
 public sealed partial class ReferenceTablesTests
 {
     private const string OptionsPage = "docs/reference/options.md";
@@ -43,7 +43,7 @@ public sealed partial class ReferenceTablesTests
                select new[] { flag is null ? $"`{name}`" : $"`{name}`, `{flag}`", DefaultOf(option.Key, option.Value) },
         ];
 
-        new GeneratedTable(OptionsPage, "server options").AssertDescribedRows(["Option", "Default"], rows);
+        new GeneratedSection(OptionsPage, "server options").AssertDescribedRows(["Option", "Default"], rows);
     }
 
     [Fact]
@@ -56,7 +56,7 @@ public sealed partial class ReferenceTablesTests
                 .Select(option => new[] { $"`{option.Name}`", DefaultOf(option.Name, option.GetValue(defaults)) }),
         ];
 
-        new GeneratedTable(OptionsPage, "client options").AssertDescribedRows(["Option", "Default"], rows);
+        new GeneratedSection(OptionsPage, "client options").AssertDescribedRows(["Option", "Default"], rows);
     }
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed partial class ReferenceTablesTests
     {
         using Signals signals = new();
 
-        new GeneratedTable("docs/reference/coordctl.md", "commands").AssertRows(["Command", "Description"], RowsOf(CommandTree.Build(signals), ""));
+        new GeneratedSection("docs/reference/coordctl.md", "commands").AssertRows(["Command", "Description"], RowsOf(CommandTree.Build(signals), ""));
     }
 
     [Fact]
@@ -81,14 +81,14 @@ public sealed partial class ReferenceTablesTests
         Assert.InRange(events.Length, 170, 10_000);
         Assert.Distinct(events.Select(log => log.EventId));
 
-        new GeneratedTable(TelemetryPage, "events").AssertRows(
-            ["ID", "Level", "Message"],
-            events.Select(log => new[]
-            {
-                $"{log.EventId}",
-                log.Level == LogLevel.None ? "Varies" : $"{log.Level}",
-                FormatSpecifier().Replace(log.Message, "").Replace("*", @"\*", StringComparison.Ordinal),
-            }));
+        List<string> lines = [];
+        foreach (var level in events.GroupBy(log => log.Level).OrderBy(level => level.Key == LogLevel.None).ThenByDescending(level => level.Key))
+        {
+            lines.AddRange(["", $"### {(level.Key == LogLevel.None ? "Variable level" : level.Key)}", ""]);
+            lines.AddRange(level.Select(log => $"- **{log.EventId}** {FormatSpecifier().Replace(log.Message, "").Replace("*", @"\*", StringComparison.Ordinal)}"));
+        }
+
+        new GeneratedSection(TelemetryPage, "events").AssertLines([.. lines]);
     }
 
     [Fact]
@@ -98,12 +98,12 @@ public sealed partial class ReferenceTablesTests
         [
             .. Instruments.OfCoordinator().Select(instrument => new[]
             {
-                $"`{instrument.Name}`<br>`{PrometheusNames.Of(instrument)}`", instrument.Unit!.Trim('{', '}'), instrument.Description!,
+                $"`{instrument.Name}` ({instrument.Unit!.Trim('{', '}')})<br>`{PrometheusNames.Of(instrument)}`", instrument.Description!,
             }),
         ];
         Assert.InRange(rows.Length, 25, 1000);
 
-        new GeneratedTable(TelemetryPage, "metrics").AssertRows(["Instrument and Prometheus name", "Unit", "Description"], rows);
+        new GeneratedSection(TelemetryPage, "metrics").AssertRows(["Instrument (unit), Prometheus name", "Description"], rows);
     }
 
     private static string DefaultOf(string name, object? value) => ComputedDefaults.GetValueOrDefault(name) ?? value switch

@@ -3,27 +3,31 @@ using Coordinator.Tests.Architecture;
 namespace Coordinator.Tests.Documentation;
 
 /// <summary>
-/// A table between the comments "generated: NAME" and "end" in a page. With COORDINATOR_UPDATE_DOCS=1, a test rewrites
-/// the table before it compares the table with the program.
+/// The text between the comments "generated: NAME" and "end" in a page. With COORDINATOR_UPDATE_DOCS=1, a test rewrites
+/// the text before it compares the text with the program.
 /// </summary>
-internal sealed class GeneratedTable(string path, string name)
+internal sealed class GeneratedSection(string path, string name)
 {
     private const string UpdateVariable = "COORDINATOR_UPDATE_DOCS";
 
-    /// <summary>Checks that the table has exactly these rows.</summary>
-    public void AssertRows(string[] header, IEnumerable<string[]> rows)
+    /// <summary>Checks that the section is a table with exactly these rows.</summary>
+    public void AssertRows(string[] header, IEnumerable<string[]> rows) =>
+        AssertLines([Row(header), $"|{string.Concat(header.Select(_ => "---|"))}", .. rows.Select(Row)]);
+
+    /// <summary>Checks that the section has exactly these lines, apart from empty ones.</summary>
+    public void AssertLines(string[] lines)
     {
-        string[] expected = [Row(header), $"|{string.Concat(header.Select(_ => "---|"))}", .. rows.Select(Row)];
         if (Environment.GetEnvironmentVariable(UpdateVariable) == "1")
         {
             (string before, _, string after) = Read();
-            File.WriteAllText(Path.Combine(RepositoryRoot.Path, path), $"{before}\n{string.Join('\n', expected)}\n\n{after}");
+            File.WriteAllText(Path.Combine(RepositoryRoot.Path, path), $"{before}\n{string.Join('\n', lines).Trim()}\n\n{after}");
         }
 
+        string[] expected = [.. lines.Where(line => line.Length > 0)];
         string[] actual = Read().Lines;
         Assert.True(
             expected.SequenceEqual(actual),
-            $"The table '{name}' in {path} is outdated. Run this test with {UpdateVariable}=1 to update it.\n"
+            $"The section '{name}' in {path} is outdated. Run this test with {UpdateVariable}=1 to update it.\n"
             + string.Join('\n', actual.Except(expected).Select(line => $"- {line}").Concat(expected.Except(actual).Select(line => $"+ {line}"))));
     }
 
