@@ -34,8 +34,8 @@ public sealed class ArrowsTests
         {
             "engine/Coordinator.Server", ["Coordinator.Client", "Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Peers"],
             [
-                "Microsoft.Extensions.DependencyModel", "Microsoft.Orleans.Connections.Security", "Newtonsoft.Json", "Polly.Extensions",
-                "System.IO.Hashing", "System.Memory.Data",
+                "Microsoft.Extensions.DependencyModel", "Microsoft.IdentityModel.Protocols.OpenIdConnect",
+                "Microsoft.Orleans.Connections.Security", "Newtonsoft.Json", "Polly.Extensions", "System.IO.Hashing", "System.Memory.Data",
             ]
         },
         { "integrations/Coordinator.InApplication", ["Coordinator.Configuration", "Coordinator.Hosting", "Coordinator.Server"], [] },
@@ -43,7 +43,7 @@ public sealed class ArrowsTests
             "Coordinator.Silo", ["Coordinator.Client.Orleans", "Coordinator.Grains", "Coordinator.Installation", "Coordinator.Server"],
             [
                 "Microsoft.Extensions.Hosting.Systemd", "Microsoft.Extensions.Hosting.WindowsServices",
-                "Microsoft.IdentityModel.Protocols.OpenIdConnect", "Microsoft.Orleans.Connections.Security", "Microsoft.Orleans.Server",
+                "Microsoft.Orleans.Connections.Security", "Microsoft.Orleans.Server",
                 "OpenTelemetry.Exporter.OpenTelemetryProtocol", "OpenTelemetry.Extensions.Hosting",
             ]
         },

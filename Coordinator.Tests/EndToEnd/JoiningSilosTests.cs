@@ -93,7 +93,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     });
 
     [FactWithContainers]
-    public async Task Beside_a_silo_whose_PostgreSQL_is_out_of_reach_none_starts_and_the_first_serves_on()
+    public async Task A_second_silo_that_cannot_reach_the_shared_PostgreSQL_fails_and_the_first_keeps_serving()
     {
         using SiloHome home = new(), second = new();
         string temporary = Directory.CreateDirectory(Path.Combine(home.Folder, "tmp")).FullName;
@@ -127,7 +127,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(home, "--join", "/no/such/folder");
         Assert.Equal((int)ExitCode.BadOptions, await silo.ExitAsync());
-        Assert.Contains("/no/such/folder (--join)", silo.Output, StringComparison.Ordinal);
+        Assert.Contains("The folder /no/such/folder", silo.Output, StringComparison.Ordinal);
     }
 
     [GeneratedRegex("Coordinator is ready at (\\S+)")]

@@ -143,7 +143,7 @@ public sealed class StartAndStopTests
     }
 
     [FactWithContainers]
-    public async Task No_second_server_is_started_beside_one_that_was_left_running_in_a_container()
+    public async Task A_second_PostgreSQL_does_not_start_while_one_still_runs_in_another_container()
     {
         using SiloHome home = new();
         string kill = Path.Combine(home.Folder, "kill"), killed = Path.Combine(home.Folder, "killed");

@@ -21,7 +21,7 @@ public sealed class OtherMachineTests : IAsyncLifetime
     public Task DisposeAsync() => _server.DisposeAsync();
 
     [FactWithContainers]
-    public async Task A_silo_whose_own_machine_alone_reaches_it_is_not_taken_for_dead_by_another_machine()
+    public async Task A_silo_that_is_reachable_only_from_its_own_machine_is_not_declared_dead_by_another_machine()
     {
         using SiloHome home = new(), other = new();
         Dictionary<string, string> environment = new()

@@ -19,7 +19,7 @@ internal sealed class Authenticator(
 {
     private const string Scheme = "Bearer ";
 
-    private readonly IJwtReader? _jwt = options.Jwt is { } jwt ? IJwtReader.Create(jwt, time) : null;
+    private readonly JwtReader? _jwt = options.Jwt is { } jwt ? new JwtReader(jwt, time) : null;
 
     // A blank token means that the application's configuration lacks the setting. There is then no operator, so an
     // empty credential must not match.
@@ -63,7 +63,7 @@ internal sealed class Authenticator(
             Identity known = new() { Name = "operator", Address = address, Operator = true };
             return (new Caller(known, _ => Task.FromResult(IsOperators(token))), ErrorCode.Ok, "");
         }
-        if (_jwt is not null && IJwtReader.IsJwt(token))
+        if (_jwt is not null && JwtReader.IsJwt(token))
             return await _jwt.ReadAsync(token, address, abandoned);
         if (!token.StartsWith(AccessTokenCache.Prefix, StringComparison.Ordinal))
             return Refuse($"The credential is not a Coordinator access token. Access tokens begin with \"{AccessTokenCache.Prefix}\".");

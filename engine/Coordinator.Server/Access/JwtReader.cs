@@ -11,7 +11,7 @@ namespace Coordinator.Silo.Access;
 /// Authenticates callers by the JSON Web Tokens of an identity provider. A token is accepted only if it is signed by
 /// the issuer, names the configured audience and is within its validity period.
 /// </summary>
-internal sealed class JwtReader : IJwtReader
+internal sealed class JwtReader
 {
     /// <summary>The tolerated difference between the clocks of the provider and this silo.</summary>
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(1);
@@ -47,6 +47,11 @@ internal sealed class JwtReader : IJwtReader
             new HttpDocumentRetriever(new HttpClient { Timeout = AnswerMax }) { RequireHttps = !issuer.IsLoopback });
     }
 
+    /// <summary>Returns whether the token has the three parts of a JWT. No other kind of token has them.</summary>
+    public static bool IsJwt(string token) => token.AsSpan().Count('.') == 2;
+
+    /// <summary>Validates a token.</summary>
+    /// <returns>The caller, or an error code and message.</returns>
     public async Task<(Caller? Caller, ErrorCode Error, string Message)> ReadAsync(string token, string address, CancellationToken abandoned)
     {
         ICollection<SecurityKey> keys;
