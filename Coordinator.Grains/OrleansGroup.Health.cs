@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Raft;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Reports the group's durability and database health. Every silo can do so, because it can reach every database.

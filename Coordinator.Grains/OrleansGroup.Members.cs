@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Implements <see cref="IPeerHost"/> for the Orleans host, where a location is a database. The leader's silo can reach

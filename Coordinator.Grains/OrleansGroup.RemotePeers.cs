@@ -1,10 +1,12 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Google.Protobuf;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Tracks the peers on other silos and forwards requests to them.</summary>
 internal sealed partial class OrleansGroup

@@ -1,12 +1,15 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// One group in a silo of an Orleans cluster. It tracks the peers whose grains are active locally and the reports of

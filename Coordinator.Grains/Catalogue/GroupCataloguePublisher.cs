@@ -1,8 +1,9 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Replica.State;
 using Microsoft.Extensions.Logging;
 using Orleans;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Writes the members of each locally led group to its <see cref="IGroupCatalogueGrain"/> when they change.

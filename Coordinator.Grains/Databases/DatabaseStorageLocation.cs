@@ -1,9 +1,12 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>A database as a location for new peers of a group, regardless of which silo runs them.</summary>
 /// <remarks>

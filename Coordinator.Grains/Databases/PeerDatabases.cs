@@ -1,9 +1,12 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// The databases that store peers. Each is opened on first use and retried indefinitely. This type is thread-safe.

@@ -1,8 +1,9 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Tracks the peers that this silo knows and the location of each. A location is a database name, or a label such as

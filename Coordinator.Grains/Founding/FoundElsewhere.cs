@@ -1,4 +1,4 @@
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Another live silo's report of which cluster it runs.</summary>
 /// <param name="IsBefore">Whether that silo's address sorts before this silo's address.</param>

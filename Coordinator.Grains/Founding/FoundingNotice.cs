@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Reports why the bootstrap is waiting. Each reason is logged once and is shown on the status page while it applies.

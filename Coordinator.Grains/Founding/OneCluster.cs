@@ -1,4 +1,4 @@
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Compares the cluster in this silo's databases with the cluster that the other silos run.</summary>
 /// <remarks>

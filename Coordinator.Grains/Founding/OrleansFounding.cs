@@ -1,11 +1,14 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Creates the initial peers of all groups in the databases (rule 1). Any number of silos can run this concurrently.

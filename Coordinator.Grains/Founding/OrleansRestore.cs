@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Compares this silo's restore options with the cluster in its databases.</summary>
 /// <remarks>

@@ -1,10 +1,11 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Sends a peer's messages to other peers through grain calls, without blocking. A message that cannot be sent is

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 using Google.Protobuf;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Queries the other silos for their cluster before this silo has found the cluster itself.</summary>
 internal sealed partial class PeerSupervisor

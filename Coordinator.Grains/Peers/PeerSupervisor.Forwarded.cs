@@ -1,4 +1,4 @@
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Detects forwarded requests that were lost between silos.</summary>
 internal sealed partial class PeerSupervisor

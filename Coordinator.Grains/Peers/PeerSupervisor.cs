@@ -1,10 +1,11 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Polls every other silo for changes, with one call for all of its peers, and activates peers that are not active

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Tracks peers that were fenced off or failed to run on this silo.</summary>
 /// <remarks>

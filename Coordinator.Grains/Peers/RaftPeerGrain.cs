@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Replica;
 using Google.Protobuf;
 using Orleans;
@@ -9,7 +10,7 @@ using Orleans.Placement;
 using Orleans.Runtime;
 using Orleans.Runtime.Placement;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// The grain that gives a peer its address in the Orleans cluster. It passes calls to the inbox of the peer's loop,

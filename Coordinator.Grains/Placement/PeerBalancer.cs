@@ -1,9 +1,10 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Moves peers away from this silo when it has more than other silos, for example after another silo has restarted. It

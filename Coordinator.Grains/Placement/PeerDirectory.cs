@@ -1,3 +1,4 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -7,7 +8,7 @@ using Orleans.Runtime;
 using Orleans.Runtime.MembershipService.SiloMetadata;
 using MemberStatus = Orleans.Runtime.SiloStatus;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Looks up the live silos that can run peers, their zones, and the silo on which each peer is registered.

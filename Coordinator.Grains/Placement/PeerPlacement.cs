@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>The placement strategy for peers, which <see cref="PeerPlacementDirector"/> implements.</summary>
 [Serializable]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerPlacement : PlacementStrategy
 {
     internal static PeerPlacement Instance { get; } = new();

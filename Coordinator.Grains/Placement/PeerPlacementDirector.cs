@@ -1,9 +1,10 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Orleans.Placement;
 using Orleans.Runtime;
 using Orleans.Runtime.Placement;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <inheritdoc cref="PeerPlacement"/>
 [AttributeUsage(AttributeTargets.Class)]

@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Decides on which silo a peer runs. The logic is pure, so silos that decide concurrently reach the same result.

@@ -1,6 +1,8 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Builds this silo's reports about its peers. Each querying silo receives the changes since its previous query. This

@@ -3,7 +3,7 @@ using Orleans;
 using Orleans.Runtime;
 using MemberStatus = Orleans.Runtime.SiloStatus;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Reads the membership table and repairs it after a restore or a lossy failover. Orleans ignores a table whose version

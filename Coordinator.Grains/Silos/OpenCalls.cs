@@ -1,4 +1,4 @@
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Counts the grain calls that must complete before a silo announces that it is stopping. After that announcement, the

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 using MemberStatus = Orleans.Runtime.SiloStatus;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Monitors whether this silo is still a member of the cluster. The other silos declare a silo dead if it is

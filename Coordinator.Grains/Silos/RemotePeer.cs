@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>A peer on another silo, as reported by that silo.</summary>
 /// <param name="IsStopping">

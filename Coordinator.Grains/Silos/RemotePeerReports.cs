@@ -1,10 +1,12 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>The latest reports of the other silos about their peers. This type is thread-safe.</summary>
 /// <remarks>

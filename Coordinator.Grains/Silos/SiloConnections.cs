@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Signals when a connection to another silo closes. The connections of a silo close as soon as its process exits, long

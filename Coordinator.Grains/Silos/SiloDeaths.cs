@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
+using Coordinator.Grains.Orleans;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>Declares a silo dead when connections to it are refused.</summary>
 /// <remarks>

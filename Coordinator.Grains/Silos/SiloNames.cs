@@ -1,8 +1,10 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Adds silo names and addresses to the status that operators see, because a group's membership lists only databases.

@@ -1,7 +1,9 @@
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// Tracks each silo's heartbeats in the membership table independently of wall clocks. This type is thread-safe.

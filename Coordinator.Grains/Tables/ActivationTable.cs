@@ -1,8 +1,9 @@
+using Coordinator.Grains.Orleans;
 using Npgsql;
 using Orleans.GrainDirectory;
 using Orleans.Runtime;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// The grain directory of the peers. Invariant: rows have the format of Orleans' ADO.NET directory, which earlier

@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,7 +1,7 @@
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// The durability marker of one peer's storage, kept as a row of the <see cref="WitnessTable"/>. Its operations wait

@@ -1,9 +1,11 @@
 using System.Text;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>The SQL statements of the <see cref="WitnessTable"/>.</summary>
 /// <remarks>

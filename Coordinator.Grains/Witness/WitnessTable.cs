@@ -1,11 +1,12 @@
 using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>
 /// The table in the grain directory's database in which all silos store the durability markers of their peers (rule 4).

@@ -2,8 +2,8 @@ using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
-using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Backups;

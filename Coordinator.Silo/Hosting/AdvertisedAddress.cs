@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Silo.Hosting;
 

@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Coordinator.Client.Connection;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Orleans;
 
 namespace Coordinator.Silo.Hosting;

@@ -1,9 +1,11 @@
 using System.Net;
-using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
-using Coordinator.Silo.Access;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
+using Coordinator.Server.Hosts;
 using Coordinator.Silo.Backups;
 using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Orleans;

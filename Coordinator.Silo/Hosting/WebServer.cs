@@ -1,8 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Coordinator.Contracts;
-using Coordinator.Installation;
-using Coordinator.Silo.Hosts;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Telemetry;
 using Microsoft.AspNetCore.Connections;

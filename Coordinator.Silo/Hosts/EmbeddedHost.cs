@@ -2,7 +2,8 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Hosts;
 
 namespace Coordinator.Silo.Hosts;
 

@@ -1,8 +1,9 @@
 using System.Net;
 using System.Net.WebSockets;
 using Coordinator.Contracts;
-using Coordinator.Silo.Hosts;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
+using Coordinator.Server.Links;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;

@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica;
+using Coordinator.Server.Links;
 
 namespace Coordinator.Silo.Links;
 

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using System.Net;
 using Coordinator.Contracts;
 using Coordinator.Replica;
+using Coordinator.Server.Links;
 using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
@@ -10,6 +12,7 @@ namespace Coordinator.Silo.Links;
 /// The links from one silo to all other silos of its cluster. One WebSocket per pair carries the messages of all
 /// groups, snapshots, forwarded requests and facts. No call blocks on another silo.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SiloLinks : IAsyncDisposable
 {
     private static readonly Uri Nowhere = new("ws://unlisted.invalid");

@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
 using Microsoft.AspNetCore.Connections;
 using Npgsql;

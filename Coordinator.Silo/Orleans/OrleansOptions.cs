@@ -1,3 +1,5 @@
+using Coordinator.Server.Orleans;
+
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>The options of the Orleans host.</summary>

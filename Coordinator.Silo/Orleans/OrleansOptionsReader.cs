@@ -2,8 +2,8 @@ using System.Collections.ObjectModel;
 using System.Net;
 using Coordinator.Client.Settings;
 using Coordinator.Grains.Storage;
-using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Orleans;

@@ -1,6 +1,7 @@
 using Coordinator.Grains.Backup;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
-using Coordinator.Silo.Hosts;
 using Npgsql;
 
 namespace Coordinator.Silo.Orleans;

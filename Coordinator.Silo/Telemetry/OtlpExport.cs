@@ -1,4 +1,5 @@
-using Coordinator.Grains;
+using Coordinator.Peers;
+using Coordinator.Server.Telemetry;
 using OpenTelemetry;
 using OpenTelemetry.Logs;
 using OpenTelemetry.Metrics;

@@ -1,5 +1,5 @@
 using System.Diagnostics.Metrics;
-using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Telemetry;

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using System.Xml.Linq;
 
 namespace Coordinator.Tests.Architecture;
 
@@ -23,16 +22,18 @@ public sealed partial class NamespacesTests
     private static IEnumerable<string> StraysOf(string project)
     {
         string name = Path.GetFileName(project);
-        string root = XDocument.Load(Path.Combine(project, name + ".csproj")).Descendants("RootNamespace").FirstOrDefault()?.Value ?? name;
         foreach (string file in Directory.EnumerateFiles(project, "*.cs", SearchOption.AllDirectories))
         {
             string text = File.ReadAllText(file), relative = Path.GetRelativePath(project, file);
-            if (Namespace().Match(text) is not { Success: true } found || (name != "Coordinator.Tests" && PublicType().IsMatch(text)))
+            if (Namespace().Match(text) is not { Success: true } found
+                || (name != "Coordinator.Tests" && (PublicType().IsMatch(text) || OrleansAlias().IsMatch(text))))
+            {
                 continue;
+            }
             string claimed = found.Groups[1].Value;
             string[] folders = relative.Split(Path.DirectorySeparatorChar)[..^1];
-            if (claimed != root
-                && !(claimed.StartsWith($"{root}.", StringComparison.Ordinal) && claimed[(root.Length + 1)..].Split('.').All(folders.Contains)))
+            if (claimed != name
+                && !(claimed.StartsWith($"{name}.", StringComparison.Ordinal) && claimed[(name.Length + 1)..].Split('.').All(folders.Contains)))
             {
                 yield return $"{name}/{relative}: {claimed}";
             }
@@ -44,4 +45,8 @@ public sealed partial class NamespacesTests
 
     [GeneratedRegex(@"^public [\w ]*\b(class|record|struct|interface|enum|delegate) ", RegexOptions.Multiline)]
     private static partial Regex PublicType();
+
+    /// <summary>Marks the files of types whose full name Orleans sends to other servers or stores.</summary>
+    [GeneratedRegex(@"^\[Alias\(", RegexOptions.Multiline)]
+    private static partial Regex OrleansAlias();
 }

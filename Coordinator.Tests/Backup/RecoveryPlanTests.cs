@@ -1,7 +1,7 @@
 using System.Buffers;
 using Coordinator.Contracts;
 using Coordinator.Grains.Recovery;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;

@@ -3,6 +3,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;

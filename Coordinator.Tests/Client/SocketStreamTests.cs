@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Coordinator.Client.Connection;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 
 namespace Coordinator.Tests.Client;
 

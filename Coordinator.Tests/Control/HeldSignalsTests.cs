@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Coordinator.Client;
 using Coordinator.Control;
-using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Integrations;
 

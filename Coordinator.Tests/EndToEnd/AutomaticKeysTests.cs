@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Npgsql;

@@ -1,6 +1,6 @@
 using System.Text.Json;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 using Coordinator.Tests.Contracts;
 using Coordinator.Tests.Control;
 

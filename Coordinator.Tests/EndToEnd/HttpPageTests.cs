@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 using Coordinator.Tests.Architecture;
 using Coordinator.Tests.Silo;
 

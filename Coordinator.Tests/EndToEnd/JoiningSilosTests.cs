@@ -1,8 +1,8 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Coordinator.Client;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.EndToEnd;
 

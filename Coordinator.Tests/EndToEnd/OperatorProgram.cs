@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.EndToEnd;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.EndToEnd;
 

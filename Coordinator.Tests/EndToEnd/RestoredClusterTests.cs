@@ -1,6 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Contracts;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Tests.Contracts;
 using Npgsql;
 

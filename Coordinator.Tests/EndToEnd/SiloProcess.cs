@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Text;
 using Coordinator.Installation.Postgres;
-using SiloExit = Coordinator.Installation.ExitCode;
+using SiloExit = Coordinator.Peers.Startup.ExitCode;
 
 namespace Coordinator.Tests.EndToEnd;
 

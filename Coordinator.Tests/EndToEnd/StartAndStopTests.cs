@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 using Npgsql;
 
 namespace Coordinator.Tests.EndToEnd;

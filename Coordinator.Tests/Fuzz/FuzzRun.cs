@@ -1,4 +1,4 @@
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 
 namespace Coordinator.Tests.Fuzz;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using Coordinator.Client;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Silo;
 using Xunit.Abstractions;

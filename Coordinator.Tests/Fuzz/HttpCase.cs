@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 
 namespace Coordinator.Tests.Fuzz;
 

@@ -1,6 +1,7 @@
-using Coordinator.Grains;
 using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.Installation;
 

@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using System.Net;
 using Coordinator.Installation;
-using Coordinator.Silo.Orleans;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Orleans;
 using Orleans.Runtime;
 
 namespace Coordinator.Tests.Installation;

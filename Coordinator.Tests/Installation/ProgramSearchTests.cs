@@ -1,7 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.Installation;
 

@@ -1,5 +1,5 @@
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.Installation;
 

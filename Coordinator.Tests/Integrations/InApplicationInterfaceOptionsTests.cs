@@ -3,7 +3,7 @@ using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
 using Coordinator.InApplication;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;

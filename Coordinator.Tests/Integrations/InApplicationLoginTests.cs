@@ -7,6 +7,7 @@ using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
+using Coordinator.Peers.Storage;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.Silo;
 using Microsoft.Extensions.Configuration;

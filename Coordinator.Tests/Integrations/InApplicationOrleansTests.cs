@@ -1,7 +1,8 @@
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
-using Coordinator.Silo.Hosts;
-using Coordinator.Silo.Orleans;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Orleans;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,5 +1,5 @@
 using Coordinator.Configuration;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;

@@ -2,6 +2,7 @@ using System.Net.WebSockets;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

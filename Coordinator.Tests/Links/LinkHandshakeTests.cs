@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Coordinator.Contracts;
+using Coordinator.Server.Links;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Links;
 using Google.Protobuf;

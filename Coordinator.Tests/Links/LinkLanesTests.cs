@@ -3,7 +3,7 @@ using Coordinator.Contracts.Framing;
 using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
-using Coordinator.Silo.Links;
+using Coordinator.Server.Links;
 
 namespace Coordinator.Tests.Links;
 

@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Links;
+using Coordinator.Server.Links;
 using Google.Protobuf;
 
 namespace Coordinator.Tests.Links;

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans;

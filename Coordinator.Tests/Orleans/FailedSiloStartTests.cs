@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Postgres;

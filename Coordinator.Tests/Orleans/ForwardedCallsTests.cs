@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 
 namespace Coordinator.Tests.Orleans;
 

@@ -1,4 +1,4 @@
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using Coordinator.Client;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Postgres;
 using Npgsql;

@@ -2,6 +2,7 @@ using System.Net;
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Configuration;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Postgres;

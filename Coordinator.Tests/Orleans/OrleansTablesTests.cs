@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Postgres;

@@ -1,4 +1,4 @@
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Postgres;
 

@@ -1,4 +1,4 @@
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 
 namespace Coordinator.Tests.Orleans;
 

@@ -1,4 +1,4 @@
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 

@@ -6,6 +6,7 @@ using Coordinator.Grains.Backup;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Replica;
 using Coordinator.Tests.Backup;
 using Coordinator.Tests.Postgres;

@@ -1,4 +1,4 @@
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
 

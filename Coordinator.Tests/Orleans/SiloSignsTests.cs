@@ -3,6 +3,7 @@ using System.Net;
 using System.Reflection;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Coordinator.Tests.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

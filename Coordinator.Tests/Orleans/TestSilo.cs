@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.DependencyInjection;

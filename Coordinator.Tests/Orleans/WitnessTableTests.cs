@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Peers;

@@ -1,4 +1,4 @@
-using Coordinator.Grains;
+using Coordinator.Peers;
 
 namespace Coordinator.Tests.Peers;
 

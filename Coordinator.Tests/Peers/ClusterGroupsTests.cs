@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Tests.Contracts;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;

@@ -2,6 +2,8 @@ using System.Buffers;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;

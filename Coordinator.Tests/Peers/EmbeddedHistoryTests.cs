@@ -1,5 +1,6 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Replica;
 using Coordinator.Simulation.Linearizability;
 using Coordinator.Tests.Linearizability;

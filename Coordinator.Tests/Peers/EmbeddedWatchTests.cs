@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Tests.Postgres;

@@ -1,5 +1,6 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,4 +1,4 @@
-using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
 

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;

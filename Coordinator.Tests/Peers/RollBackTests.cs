@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Replica.State;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;

@@ -2,6 +2,7 @@ using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Control;
 using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Replica.State;
 using Google.Protobuf;
 

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Google.Protobuf;

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Xml.Linq;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;

@@ -1,6 +1,7 @@
 using System.Threading.Channels;
-using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;

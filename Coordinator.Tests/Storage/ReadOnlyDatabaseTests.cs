@@ -1,5 +1,7 @@
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;

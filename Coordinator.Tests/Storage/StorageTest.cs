@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;

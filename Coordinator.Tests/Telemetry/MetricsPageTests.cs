@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Text.RegularExpressions;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Telemetry;
 using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Telemetry;

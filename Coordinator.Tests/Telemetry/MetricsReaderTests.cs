@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Net;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Telemetry;
 using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Telemetry;

@@ -3,7 +3,7 @@ using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Telemetry;
 using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Telemetry;

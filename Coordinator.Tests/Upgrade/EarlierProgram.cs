@@ -2,7 +2,7 @@ using System.Collections;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Formats.Tar;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Upgrade;

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 using Coordinator.Tests.Architecture;
 using Coordinator.Tests.EndToEnd;
 using Npgsql;

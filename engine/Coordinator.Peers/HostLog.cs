@@ -1,8 +1,9 @@
+using Coordinator.Grains;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// The log messages of peers and groups. A peer is formatted as GROUP/PEER. Event IDs 3000 to 3099 are stable.

@@ -1,4 +1,4 @@
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Reads information about other processes from <c>/proc</c> on Linux.</summary>
 internal static class LinuxProcess

@@ -4,7 +4,7 @@ using System.Net.NetworkInformation;
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Identifies a process so that other processes can detect that it has exited. A mark consists of the scope of the

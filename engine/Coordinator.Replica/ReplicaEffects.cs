@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
@@ -8,6 +9,7 @@ namespace Coordinator.Replica;
 /// The work that the host must perform after a turn. The items can be processed in any order, but before those of a
 /// later turn. The instance is reused, so the host must finish with it before the next turn begins.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaEffects
 {
     /// <summary>The messages for other peers. Delivery is best effort.</summary>
@@ -115,4 +117,5 @@ public sealed class ReplicaEffects
 /// <summary>A request to reactivate a peer.</summary>
 /// <param name="Epoch">The epoch of the activation whose write has an unknown outcome.</param>
 /// <param name="AcknowledgedWriteSeq">The last acknowledged write. A row with a lower number was rolled back.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReactivationRequest(long Epoch, long AcknowledgedWriteSeq);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
@@ -14,6 +15,7 @@ namespace Coordinator.Replica;
 /// and <see cref="EndTurn"/>, which returns <see cref="ReplicaEffects"/>. No message that depends on a term, vote or
 /// log entry is sent before that state is durable. No command completes before a quorum has stored it.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaMachine
 {
     private readonly ReplicaContext _replica;

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ServiceState
 {
     Running,
@@ -43,6 +45,7 @@ public enum ServiceState
 /// The correct state is then unknown.
 /// </param>
 /// <param name="Detail">The reason why the replica is not running.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReplicaStatus(
     PeerId Peer,
     ServiceState Service,

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -5,6 +6,7 @@ namespace Coordinator.Replica;
 /// <summary>
 /// A condition on a leader that an operator should know about. Warnings are informational and affect no decision.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record ReplicaWarning
 {
     private ReplicaWarning()

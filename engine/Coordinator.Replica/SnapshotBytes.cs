@@ -1,10 +1,12 @@
 using System.Buffers;
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
 /// <summary>A snapshot that the host must write to storage.</summary>
 /// <param name="Id">Identifies the chunks, together with the epoch.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source)
 {
     /// <summary>Creates an instance from a serialized snapshot.</summary>

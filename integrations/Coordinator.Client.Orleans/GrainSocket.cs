@@ -1,6 +1,6 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts.Orleans;
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Orleans;
 
 namespace Coordinator.Client.Orleans;

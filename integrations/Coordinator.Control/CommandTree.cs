@@ -3,7 +3,7 @@ using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using ErrorCode = Coordinator.Contracts.ErrorCode;
 
 namespace Coordinator.Control;
@@ -80,7 +80,7 @@ internal static class CommandTree
         RevisionCompactedException { CompactedRevision: > 0 } e => (ExitCode.No, $"{e.Message} The oldest available revision is {e.CompactedRevision}."),
         CoordinatorException { Code: ErrorCode.Unauthenticated } e => (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {ClientEnvironment.TokenVariable}."),
         CoordinatorException e => (ExitCode.No, e.Message),
-        StartupException e => (e.ExitCode == Installation.ExitCode.BadOptions ? ExitCode.Usage : ExitCode.No, e.Message),
+        StartupException e => (e.ExitCode == Coordinator.Peers.Startup.ExitCode.BadOptions ? ExitCode.Usage : ExitCode.No, e.Message),
         ArgumentException or FormatException or IOException or UnauthorizedAccessException => (ExitCode.Usage, exception.Message),
         _ => null,
     };

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Control;

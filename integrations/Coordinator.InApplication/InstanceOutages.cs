@@ -1,4 +1,5 @@
 using Coordinator.Hosting;
+using Coordinator.Server.Instances;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;

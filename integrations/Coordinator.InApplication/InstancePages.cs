@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Hosts;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;

@@ -1,6 +1,7 @@
 using System.Net.WebSockets;
 using Coordinator.Configuration.Provider;
 using Coordinator.Replica.State;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using Coordinator.Grains;
+using Coordinator.Peers;
 
 namespace Coordinator.Benchmarks;
 

@@ -1,7 +1,7 @@
 using Coordinator.Client.Settings;
-using Coordinator.Grains.Storage;
-using Coordinator.Installation;
-using Coordinator.Silo.Access;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Access;
 
 namespace Coordinator.Silo.Hosting;
 

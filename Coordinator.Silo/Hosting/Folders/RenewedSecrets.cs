@@ -1,4 +1,4 @@
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Silo.Hosting;
 

@@ -1,10 +1,10 @@
 using Coordinator.Contracts;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
+using Coordinator.Server.Hosts;
 using Coordinator.Silo.Backups;
-using Coordinator.Silo.Hosts;
-using ClockOffset = Coordinator.Grains.ClockOffset;
-using ProgramVersion = Coordinator.Grains.ProgramVersion;
+using ClockOffset = Coordinator.Peers.ClockOffset;
+using ProgramVersion = Coordinator.Peers.ProgramVersion;
 
 namespace Coordinator.Silo.Hosting;
 

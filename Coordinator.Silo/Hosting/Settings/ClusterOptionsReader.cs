@@ -1,6 +1,7 @@
 using System.Net;
 using Coordinator.Client.Settings;
 using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 
 namespace Coordinator.Silo.Hosting;

@@ -1,7 +1,7 @@
 using System.Net;
 using Coordinator.Installation;
+using Coordinator.Server.Hosts;
 using Coordinator.Silo.Backups;
-using Coordinator.Silo.Hosts;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
 

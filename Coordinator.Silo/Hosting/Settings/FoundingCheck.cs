@@ -1,7 +1,7 @@
 using Coordinator.Grains.Storage;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
-using Coordinator.Silo.Hosts;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Hosts;
 
 namespace Coordinator.Silo.Hosting;
 

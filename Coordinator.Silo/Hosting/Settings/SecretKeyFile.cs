@@ -1,4 +1,4 @@
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
 namespace Coordinator.Silo.Hosting;
 

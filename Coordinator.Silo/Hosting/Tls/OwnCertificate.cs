@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Coordinator.Grains.Storage;
-using Coordinator.Installation;
 using Coordinator.Installation.Operator;
-using Coordinator.Silo.Access;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Access;
 
 namespace Coordinator.Silo.Hosting;
 

@@ -1,7 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using Coordinator.Client.Connection;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Silo.Hosting;
 

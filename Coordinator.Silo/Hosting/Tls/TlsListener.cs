@@ -1,6 +1,6 @@
 using System.Net.Security;
 using Coordinator.Client.Connection;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 

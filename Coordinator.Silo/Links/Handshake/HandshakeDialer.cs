@@ -5,6 +5,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
+using Coordinator.Server.Links;
 using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Coordinator.Contracts;
+using Coordinator.Server.Links;
 using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;

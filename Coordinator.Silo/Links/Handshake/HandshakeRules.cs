@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Server.Links;
 using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;

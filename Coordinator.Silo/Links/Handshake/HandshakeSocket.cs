@@ -1,6 +1,7 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Server.Links;
 
 namespace Coordinator.Silo.Links;
 

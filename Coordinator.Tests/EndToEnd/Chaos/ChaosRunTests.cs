@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd.Chaos;

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Coordinator.Tests.Client;
 
 namespace Coordinator.Tests.Silo;

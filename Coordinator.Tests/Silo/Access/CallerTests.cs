@@ -1,6 +1,6 @@
 using System.Security.Claims;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Microsoft.AspNetCore.Http;
 
 namespace Coordinator.Tests.Silo;

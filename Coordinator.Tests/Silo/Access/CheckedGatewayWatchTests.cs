@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;

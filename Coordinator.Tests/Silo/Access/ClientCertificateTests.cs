@@ -6,7 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Installation.Operator;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Hosting;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Text;
 using Coordinator.Contracts;
-using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Peers;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Http;
 using Google.Protobuf;

@@ -10,6 +10,7 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Peers;

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Architecture;

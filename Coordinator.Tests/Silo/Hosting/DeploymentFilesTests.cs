@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.Architecture;
 using Microsoft.Extensions.Configuration;

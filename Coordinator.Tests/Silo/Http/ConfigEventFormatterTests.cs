@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Coordinator.Contracts;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 using Google.Protobuf;
 
 namespace Coordinator.Tests.Silo;

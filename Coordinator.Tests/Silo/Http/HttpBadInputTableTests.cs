@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Coordinator.Contracts;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Http;
 
 namespace Coordinator.Tests.Silo;

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Coordinator.Contracts;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Silo;

@@ -1,5 +1,5 @@
-using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Microsoft.Extensions.Configuration;
 

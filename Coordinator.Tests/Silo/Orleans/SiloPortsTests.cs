@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Coordinator.Silo.Orleans;
+using Coordinator.Server.Orleans;
 
 namespace Coordinator.Tests.Silo;
 

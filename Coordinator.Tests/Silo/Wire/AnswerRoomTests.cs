@@ -1,4 +1,4 @@
-using Coordinator.Silo.Wire;
+using Coordinator.Server.Wire;
 
 namespace Coordinator.Tests.Silo;
 

@@ -2,9 +2,9 @@ using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Coordinator.Client;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Wire;
 using Coordinator.Tests.Integrations;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -2,8 +2,8 @@ using System.Net.WebSockets;
 using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Wire;
 using Google.Protobuf;
 
 namespace Coordinator.Tests.Silo;

@@ -1,4 +1,5 @@
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation;
 

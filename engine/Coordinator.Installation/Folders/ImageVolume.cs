@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation;
 

@@ -1,7 +1,8 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation.Operator;
 

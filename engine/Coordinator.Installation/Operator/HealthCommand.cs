@@ -1,6 +1,7 @@
 using System.Net.Security;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

@@ -1,5 +1,6 @@
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

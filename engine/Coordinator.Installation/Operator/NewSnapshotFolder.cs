@@ -1,4 +1,5 @@
 using Coordinator.Grains.Backup;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using Coordinator.Client.Connection;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

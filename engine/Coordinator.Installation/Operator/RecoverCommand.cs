@@ -1,6 +1,7 @@
 using System.Buffers;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Recovery;
+using Coordinator.Peers.Startup;
 using Coordinator.Replica;
 
 namespace Coordinator.Installation.Operator;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

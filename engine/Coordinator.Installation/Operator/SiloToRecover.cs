@@ -2,6 +2,7 @@ using Coordinator.Client.Settings;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 

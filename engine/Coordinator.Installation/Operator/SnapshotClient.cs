@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Grains.Backup;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Coordinator.Grains.Backup;
+using Coordinator.Peers.Startup;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Installation.Operator;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Postgres;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Postgres;
 

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation.Postgres;
 

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Coordinator.Grains;
+using Coordinator.Peers;
 
 namespace Coordinator.Installation.Postgres;
 

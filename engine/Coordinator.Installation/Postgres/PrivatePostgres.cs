@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers.Startup;
 using Npgsql;
 
 namespace Coordinator.Installation.Postgres;

@@ -1,4 +1,6 @@
 
+using Coordinator.Peers.Startup;
+
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>

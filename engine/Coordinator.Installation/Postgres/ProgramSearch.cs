@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Postgres;
 

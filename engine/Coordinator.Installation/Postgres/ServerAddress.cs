@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Coordinator.Peers.Startup;
 using Npgsql;
 
 namespace Coordinator.Installation.Postgres;

@@ -1,6 +1,7 @@
 using System.Globalization;
-using Coordinator.Grains;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation.Postgres;
 

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation.Postgres;
 

@@ -1,4 +1,5 @@
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation;
 

@@ -1,5 +1,6 @@
 using Coordinator.Client.Settings;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Installation;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
+using Coordinator.Peers.Startup;
 using Microsoft.Extensions.Configuration.Json;
 
 namespace Coordinator.Installation;

@@ -1,6 +1,7 @@
 using Coordinator.Client.Settings;
 using Coordinator.Grains.Storage;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation;
 

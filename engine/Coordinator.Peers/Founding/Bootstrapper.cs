@@ -1,11 +1,12 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica.State;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Creates a cluster after the host's checks pass (rule 1). Invariant: one transaction stores all first peers of a

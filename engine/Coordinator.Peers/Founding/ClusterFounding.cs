@@ -1,10 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Creates the initial peers of a silo in a cluster, one per group (rule 1).</summary>
 /// <remarks>

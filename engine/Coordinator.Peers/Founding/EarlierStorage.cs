@@ -1,6 +1,8 @@
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Checks the durability markers for evidence that this silo's peers were stored before.</summary>
 /// <remarks>

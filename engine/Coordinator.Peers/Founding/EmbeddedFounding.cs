@@ -1,7 +1,8 @@
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Creates or loads the peers of the embedded host. On the first start, one transaction creates the peers of all groups

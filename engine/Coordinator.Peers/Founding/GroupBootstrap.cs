@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Raft;
@@ -9,7 +10,7 @@ using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Creates the initial state of each group (rule 1). All peers of a group start from the same snapshot, which lists

@@ -1,4 +1,6 @@
-namespace Coordinator.Grains;
+using Coordinator.Grains;
+
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Records the ID of the cluster that last ran on this machine, in a file next to the durability markers.

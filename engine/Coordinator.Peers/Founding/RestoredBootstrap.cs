@@ -1,12 +1,13 @@
 using System.Security.Cryptography;
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Bootstraps a cluster from snapshot files. The bootstrapping silo alone chooses the values that could differ between

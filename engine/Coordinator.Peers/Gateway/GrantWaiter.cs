@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Waits for an acquire to be granted, and cancels the wait in the log when it times out or the caller disconnects

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers;
 
 namespace Coordinator.Grains;
 

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Replica;
 
 namespace Coordinator.Grains;

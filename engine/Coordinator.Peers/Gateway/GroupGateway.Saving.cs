@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
+using Coordinator.Peers;
 using Coordinator.Replica;
 
 namespace Coordinator.Grains;

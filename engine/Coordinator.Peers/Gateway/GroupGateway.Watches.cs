@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Replica;
 
 namespace Coordinator.Grains;

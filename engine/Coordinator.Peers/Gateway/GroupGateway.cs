@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Forwards requests to the leader's silo. This type is thread-safe.</summary>
 /// <remarks>

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Replica;
 using Google.Protobuf;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>A pending command and the task that its caller awaits.</summary>
 internal sealed class CommandFuture : CommandTicket

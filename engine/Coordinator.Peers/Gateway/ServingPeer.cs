@@ -1,4 +1,6 @@
-namespace Coordinator.Grains;
+using Coordinator.Grains;
+
+namespace Coordinator.Peers;
 
 /// <summary>The peer that can currently serve a request, which is either local or remote.</summary>
 internal abstract record ServingPeer

@@ -1,4 +1,4 @@
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Limits a silo to one operator snapshot at a time across all groups.</summary>
 internal sealed class SnapshotSlot

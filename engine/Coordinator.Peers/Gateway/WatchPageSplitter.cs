@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Splits a page of watch events into parts that fit in a frame. A large revision spans several parts and counts as

@@ -1,6 +1,6 @@
 using System.Threading.Channels;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// A non-blocking queue of changed groups with many producers and one consumer. Each group is queued at most once.

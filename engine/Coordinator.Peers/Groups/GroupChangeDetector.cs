@@ -1,6 +1,7 @@
+using Coordinator.Grains;
 using Coordinator.Replica;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Detects whether this silo's view of a group has changed since the previous call. This type is not thread-safe.

@@ -1,10 +1,11 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Google.Protobuf;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// A point-in-time view of a group, built from the status of the local peers and the reports of other silos.

@@ -1,11 +1,12 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// The host-independent runtime of one group in a process. It owns the list of local peers, the client gateway and

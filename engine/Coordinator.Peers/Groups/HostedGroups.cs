@@ -1,6 +1,7 @@
+using Coordinator.Grains;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>The host-independent collection of all groups in a process.</summary>
 /// <remarks>

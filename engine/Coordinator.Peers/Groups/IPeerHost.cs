@@ -1,9 +1,10 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// The host-specific operations of a <see cref="HostedGroup"/>, which determine where peers are stored and how new ones

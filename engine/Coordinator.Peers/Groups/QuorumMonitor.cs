@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Logs when groups lose their quorum, with the missing members, and when all groups have regained it. Each event is

@@ -1,4 +1,4 @@
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Decides which leaderships a silo transfers so that all silos lead about the same number of groups. This type is

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Raft;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Moves leaders from this silo to silos that lead fewer groups. It moves a few at a time and then checks the result.

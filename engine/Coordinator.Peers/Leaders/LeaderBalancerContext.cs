@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>The information about silos that a host provides to the <see cref="LeaderBalancer"/>.</summary>
 /// <param name="Interval">The time between two checks.</param>

@@ -1,4 +1,4 @@
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// A point-in-time count of the groups that each silo leads, with the planned transfers. It is computed only while no

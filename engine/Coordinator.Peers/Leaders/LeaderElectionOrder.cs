@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Defines the order in which equally suitable peers campaign or take over leadership. The order differs between

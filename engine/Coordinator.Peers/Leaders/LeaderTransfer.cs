@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Transfers leadership from a local peer to another peer. The request is repeated until a new leader is observed,

@@ -1,8 +1,9 @@
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Makes a follower forget its leader and campaign when the leader's silo is gone (rule 26). The followers campaign at

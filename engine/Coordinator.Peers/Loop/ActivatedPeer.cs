@@ -1,7 +1,8 @@
-using Coordinator.Grains.Storage;
+using Coordinator.Grains;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// A peer whose storage a new activation has taken over. It is the starting point of a <see cref="PeerLoop"/>.

@@ -1,5 +1,7 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Google.Protobuf;
@@ -11,6 +13,7 @@ namespace Coordinator.Grains;
 /// Invariant: decoding returns either an envelope that a peer could have sent or a description of the problem.
 /// Untrusted input never causes an exception.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EnvelopeCodec
 {
     private static readonly MessageParser<PeerEnvelope> Parser = PeerEnvelope.Parser.WithDiscardUnknownFields(true);

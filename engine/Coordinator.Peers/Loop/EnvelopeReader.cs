@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Validates and converts an envelope from another process. It rejects only malformed envelopes that no peer would

@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Reduces a peer's outgoing traffic by briefly delaying messages that the next message makes redundant. These are the

@@ -1,10 +1,12 @@
 using System.Security.Cryptography;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Takes over a peer's storage. All hosts use the same steps.</summary>
 internal static class PeerActivation

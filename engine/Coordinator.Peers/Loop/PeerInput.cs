@@ -1,7 +1,8 @@
+using Coordinator.Grains;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>An item in the inbox of a <see cref="PeerLoop"/>. The nested types are the only cases.</summary>
 internal abstract record PeerInput

@@ -1,6 +1,9 @@
+using System.ComponentModel;
 using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
@@ -14,6 +17,7 @@ namespace Coordinator.Grains;
 /// turn feeds the queued inputs to the replica and then executes the resulting effects.
 /// </summary>
 /// <remarks>Invariant: a turn never awaits, so a slow caller or database cannot block Raft.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerLoop : IAsyncDisposable
 {
     /// <summary>The stop reason of a peer that stopped because its silo is stopping.</summary>

@@ -1,10 +1,11 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Executes a replica's storage effects and posts the results to its inbox.</summary>
 /// <remarks>

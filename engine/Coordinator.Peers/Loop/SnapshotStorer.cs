@@ -4,7 +4,7 @@ using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Stores a peer's snapshots, whether created locally or received from the leader, and deletes superseded ones.

@@ -2,11 +2,13 @@ using System.Buffers;
 using Coordinator.Contracts;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Recovery;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Recovers a single-peer group from possible data loss, such as a failover to a lagging standby or a restored backup.

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 
 namespace Coordinator.Grains;
@@ -7,6 +8,7 @@ namespace Coordinator.Grains;
 /// Invariants: the timer runs only while a loop is subscribed, so a process whose groups are all quiesced does no work.
 /// Ticks never overlap.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TickSource
 {
     private static readonly ConditionalWeakTable<TimeProvider, Dictionary<TimeSpan, TickSource>> Sources = [];

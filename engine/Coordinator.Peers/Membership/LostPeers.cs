@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Tracks members that are permanently lost because their rows are missing or they are quarantined. It selects them for

@@ -1,13 +1,14 @@
 using System.Security.Cryptography;
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
+using Coordinator.Grains;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Drives membership changes to completion (rules 1, 9). On every silo, it deletes the data of peers that have left. On

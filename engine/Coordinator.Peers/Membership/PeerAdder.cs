@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Adds a peer from the leader's silo. It first creates the peer's rows at the target location and then adds the peer

@@ -4,7 +4,7 @@ using Coordinator.Replica.Instances;
 using Coordinator.Replica.State;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Executes operator requests for a group. Changes run on the leader's silo, but any silo can describe the group.

@@ -2,13 +2,14 @@ using System.Buffers;
 using System.Security.Cryptography;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Creates and starts a peer at one location before the leader proposes it as a member (rule 1).</summary>
 /// <remarks>

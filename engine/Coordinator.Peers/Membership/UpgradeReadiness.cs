@@ -1,6 +1,6 @@
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>The feature level that a silo supports.</summary>
 /// <param name="Level">The highest supported feature level, or 0 for an older version that does not report it.</param>

@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Recovery;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains.Recovery;
+namespace Coordinator.Peers.Recovery;
 
 /// <summary>Replays a surviving peer's log on top of its snapshot, as its replica would.</summary>
 internal sealed class LogReplay

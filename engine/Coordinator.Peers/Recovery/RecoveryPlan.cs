@@ -1,3 +1,5 @@
+using System.ComponentModel;
+using Coordinator.Peers.Recovery;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
@@ -15,6 +17,7 @@ namespace Coordinator.Grains.Recovery;
 /// <para>Comparing only the last term and index is not enough, because a log with a later last term can lack an entry
 /// that another survivor knows to be committed (Raft figure 8).</para>
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RecoveryPlan
 {
     public required Guid ClusterId { get; init; }

@@ -1,4 +1,6 @@
+using System.ComponentModel;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
@@ -9,6 +11,7 @@ namespace Coordinator.Grains.Recovery;
 /// corrupt.
 /// </summary>
 /// <param name="Source">The display name of the database that the data was read from.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
 {
     public PeerKey Key => Stored.Key;
@@ -60,9 +63,11 @@ public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
 /// A peer with corrupt stored data. If part of its data is usable, the peer is also listed as a survivor.
 /// </summary>
 /// <param name="Why">The corrupt row and what is wrong with it.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record DamagedPeer(string Source, PeerKey Key, string Why);
 
 /// <summary>The intact and corrupt peers found in one database.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SurvivingDatabase(
     string Source, Guid ClusterId, IReadOnlyList<Survivor> Survivors, IReadOnlyList<DamagedPeer> Damaged)
 {

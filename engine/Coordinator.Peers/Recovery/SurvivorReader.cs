@@ -1,5 +1,7 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
@@ -9,6 +11,7 @@ namespace Coordinator.Grains.Recovery;
 /// <summary>
 /// Reads and verifies all rows in the database of a stopped silo. Access is read-only, with no activation or migration.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class SurvivorReader
 {
     /// <summary>How long PostgreSQL may still list the connections of a silo that has just stopped.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 
@@ -6,6 +7,7 @@ namespace Coordinator.Grains;
 /// <summary>
 /// The operations that a silo needs from its links to the other silos. None of them blocks on another silo.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterTransport
 {
     /// <summary>Sends a peer's message to the receiver's silo on a best-effort basis.</summary>
@@ -28,4 +30,5 @@ public sealed record ClusterTransport
 
 /// <summary>A configured silo of the cluster.</summary>
 /// <param name="Url">The URL at which clients reach the silo.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterMember(string SiloId, string Url);

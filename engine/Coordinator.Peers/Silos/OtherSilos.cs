@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// The latest reports of the other silos about themselves and their peers of one group. This type is thread-safe.

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;

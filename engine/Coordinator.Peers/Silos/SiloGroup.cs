@@ -1,5 +1,8 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
@@ -13,6 +16,7 @@ namespace Coordinator.Grains;
 /// majority of silos has accepted this process under its silo ID, or after the leader's silo has requested a new peer
 /// here (rule 27).
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
 {
     private readonly ConcurrentDictionary<PeerId, PeerLoop> _peers = [];

@@ -1,5 +1,7 @@
+using System.ComponentModel;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 
@@ -9,6 +11,7 @@ namespace Coordinator.Grains;
 /// Options that control how a silo runs its peers. The embedded host runs all peers, and a cluster silo runs only its
 /// own.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SiloGroupOptions
 {
     public required PeerDatabaseOptions Database { get; init; }

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Replica;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,8 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
@@ -9,6 +12,7 @@ namespace Coordinator.Grains;
 /// Invariants: the number of groups is the one that the cluster was bootstrapped with (rule 21). Either all groups were
 /// bootstrapped or none was (rule 1).
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class SiloGroups : IAsyncDisposable
 {
     /// <summary>

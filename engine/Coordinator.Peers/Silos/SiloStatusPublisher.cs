@@ -1,7 +1,8 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Google.Protobuf;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Sends the status of this silo and its peers to the other silos within 100 ms of a change. Unchanged groups cause no

@@ -1,9 +1,11 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>This silo's own database as a location for new peers.</summary>
 /// <remarks>Invariant: in a cluster, it stores only one permanent peer per group.</remarks>

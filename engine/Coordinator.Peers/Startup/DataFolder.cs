@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>The silo's data folder. This process has exclusive use of it until the object is disposed.</summary>
 internal sealed class DataFolder : IDisposable

@@ -1,4 +1,4 @@
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>The exit codes of the process. The values are stable, because scripts depend on them.</summary>
 internal enum ExitCode

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>
 /// Reads identifying attributes that a file gets at creation and that a copy does not preserve, even if it preserves

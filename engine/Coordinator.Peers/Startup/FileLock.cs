@@ -1,4 +1,4 @@
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>
 /// Acquires shared or exclusive file locks. The kernel releases such a lock when the process exits for any reason.

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>
 /// Gives one process exclusive use of a folder. The kernel releases the lock when the process exits for any reason. The

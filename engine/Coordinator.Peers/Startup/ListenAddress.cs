@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>
 /// Parses the address that a silo listens on. It consists of <c>http</c> or <c>https</c>, an IP address,

@@ -1,4 +1,4 @@
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>
 /// The exception that is thrown when the silo cannot start or continue. The message is printed to the operator without

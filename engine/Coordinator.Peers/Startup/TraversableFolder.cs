@@ -1,4 +1,4 @@
-namespace Coordinator.Installation;
+namespace Coordinator.Peers.Startup;
 
 /// <summary>
 /// Creates a folder that only the silo's user can read. If the silo runs as root, other users can traverse the folder,

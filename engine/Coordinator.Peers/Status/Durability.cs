@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Grains;
@@ -7,6 +8,7 @@ namespace Coordinator.Grains;
 /// writes. Two voters on the same PostgreSQL server are lost together, even if they run in different silos.
 /// </summary>
 /// <param name="Because">A human-readable explanation of the number.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Durability(int FaultsTolerated, string Because)
 {
     /// <summary>

@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Describes a member that no silo reports.</summary>
 /// <param name="State">"lost" if the member's storage is permanently gone, or "unknown" otherwise.</param>

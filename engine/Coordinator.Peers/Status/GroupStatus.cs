@@ -1,4 +1,6 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Replica;
 
 namespace Coordinator.Grains;
@@ -75,10 +77,12 @@ public sealed record PeerStatus(
 /// <param name="Level">The current feature level (rule 25).</param>
 /// <param name="Possible">The highest level that an operator can confirm now.</param>
 /// <param name="CanGoBack">Whether the previous version can still serve the group.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record UpgradeStatus(int Level, int Possible, bool CanGoBack);
 
 /// <summary>The status of one silo.</summary>
 /// <param name="Link">"self", "up" or "down".</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SiloStatus(string SiloId, string Url, string Link)
 {
     /// <summary>The address at which other silos reach this silo in an Orleans cluster.</summary>

@@ -1,11 +1,12 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
+using Coordinator.Grains;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Google.Protobuf;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Creates and interprets <see cref="GroupFact"/> messages, in which a silo reports the status of one of its peers.

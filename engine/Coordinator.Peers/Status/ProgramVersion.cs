@@ -1,6 +1,6 @@
 using System.Reflection;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>The version of this build, including its commit.</summary>
 internal static class ProgramVersion

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
 /// <summary>The result of an activation or reactivation (rules 2 and 4).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record ActivationResult
 {
     private ActivationResult()

@@ -1,9 +1,10 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 using NpgsqlTypes;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Activates and reactivates peers (rules 2 and 4).</summary>
 /// <remarks>Invariant: the state is loaded only after the activation's epoch has committed.</remarks>

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The fast path for the most common write, with one small statement per peer. It stores the hard state, appends

@@ -1,8 +1,9 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Writes and reads the rows that the bootstrap creates.</summary>
 /// <remarks>Invariant: the cluster row is inserted once, together with the database's first peer (rule 1).</remarks>

@@ -1,6 +1,6 @@
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 internal static class CommandParameters
 {

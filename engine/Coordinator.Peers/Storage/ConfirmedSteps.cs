@@ -2,7 +2,7 @@ using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (rule 25).

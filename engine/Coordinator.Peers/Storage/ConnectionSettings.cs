@@ -1,6 +1,7 @@
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Builds the effective connection string by applying the settings that rule 7 requires on top of the given one.

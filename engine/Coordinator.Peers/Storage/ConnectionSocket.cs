@@ -6,7 +6,7 @@ using Npgsql.Internal;
 // The connector is internal to Npgsql and can change in any version. The type comment below explains why it is used.
 #pragma warning disable NPG9001
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Provides access to a connection's socket, so that it can be closed while a command is in flight.</summary>
 /// <remarks>

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
+using Coordinator.Grains.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Parses the URI format that hosting platforms provide, such as

@@ -1,6 +1,7 @@
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Distinguishes disk corruption from an unavailable PostgreSQL server. With corruption, the server responds but cannot

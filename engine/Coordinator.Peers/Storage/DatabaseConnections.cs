@@ -1,7 +1,8 @@
 using System.Net.Sockets;
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>The connection pool of one database.</summary>
 /// <remarks>

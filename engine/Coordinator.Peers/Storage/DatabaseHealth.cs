@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Coordinator.Grains.Storage;
 
 /// <summary>The result of the last health check of a database (rule 7).</summary>
@@ -11,6 +13,7 @@ namespace Coordinator.Grains.Storage;
 /// none is open.
 /// </param>
 /// <param name="SnapshotAlarm">Whether the oldest snapshot exceeds the configured age.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record DatabaseHealth(
     DateTimeOffset CheckedAt,
     bool Available,

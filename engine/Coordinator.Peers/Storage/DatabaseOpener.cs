@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Opens the first connection to a database and migrates its schema. It waits for a server that is starting, but does

@@ -1,4 +1,4 @@
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// An exponential backoff with jitter that all connections to one database share. After a failure, every caller waits

@@ -1,6 +1,7 @@
 using System.Text;
+using Coordinator.Grains.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Writes small files atomically. After a power failure, a file has either its old or its new content. Without the

@@ -1,9 +1,10 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Reads the epochs of all peers with one query for all waiting callers (rule 6).</summary>
 /// <remarks>

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
 /// <summary>The epochs of all peers in a database, read from the primary with one SELECT (rule 6).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EpochReading(IReadOnlyDictionary<PeerKey, long> Epochs)
 {
     /// <summary>Returns the peer's epoch, or <see langword="null"/> if the peer has no row.</summary>

@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Checks the health of a database at startup and then periodically (rule 7).</summary>
 /// <remarks>

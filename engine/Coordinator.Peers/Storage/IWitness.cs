@@ -1,6 +1,7 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// A durability marker, which records the progress of one peer's storage outside its database (rule 4). It is a file on

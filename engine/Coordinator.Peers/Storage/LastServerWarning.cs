@@ -1,6 +1,6 @@
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Records the last warning on a connection that makes a commit unconfirmed (rule 7), which means that PostgreSQL

@@ -1,6 +1,7 @@
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Maps libpq connection settings to Npgsql settings.</summary>
 internal static class LibpqSettings

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Parses the keyword/value format of psql and other libpq clients, such as <c>host=localhost password='two words'

@@ -1,8 +1,9 @@
 using System.Buffers.Binary;
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// A row of the <c>log_batch</c> table, which stores entries that were written together. It costs the server little

@@ -1,8 +1,9 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Reads a peer's entries from both log tables and merges them into one log (rule 9).</summary>
 /// <remarks>

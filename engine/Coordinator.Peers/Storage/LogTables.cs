@@ -1,6 +1,6 @@
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Determines which tables store log entries, which are <c>log</c> and, from schema version 7, <c>log_batch</c>.

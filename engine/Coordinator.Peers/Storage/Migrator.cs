@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.State;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Migrates a database forward to this version's schema, up to the feature level that operators have confirmed.

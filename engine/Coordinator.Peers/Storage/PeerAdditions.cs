@@ -1,8 +1,9 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Records why a peer was added. It is stored in the same transaction as the peer's first rows, so that the addition

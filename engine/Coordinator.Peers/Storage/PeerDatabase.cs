@@ -1,3 +1,5 @@
+using System.ComponentModel;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -7,6 +9,7 @@ namespace Coordinator.Grains.Storage;
 
 /// <summary>A PostgreSQL database that stores peers. This type is thread-safe.</summary>
 /// <remarks>Invariant: a write is reported as committed only if the server confirmed it unambiguously.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerDatabase : IAsyncDisposable
 {
     private readonly DatabaseConnections _connections;

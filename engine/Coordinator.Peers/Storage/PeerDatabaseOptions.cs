@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Npgsql;
 
 namespace Coordinator.Grains.Storage;
@@ -5,6 +6,7 @@ namespace Coordinator.Grains.Storage;
 /// <summary>
 /// Options that control how a PostgreSQL database is accessed. They are validated when the database is opened.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerDatabaseOptions
 {
     /// <summary>The default timeout for the resources that a silo needs at startup.</summary>

@@ -1,9 +1,10 @@
 using System.Data;
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Loads all stored data of a peer in one consistent read after its activation has committed (rule 2).

@@ -1,8 +1,9 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>A row of the <c>peer</c> table with verified checksums.</summary>
 internal sealed record PeerRow(

@@ -1,6 +1,7 @@
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Periodically checks on a long-lived connection whether its database was made read-only (rule 7). This type is not

@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Replaces the rows of a peer whose database was rolled back.</summary>
 /// <remarks>

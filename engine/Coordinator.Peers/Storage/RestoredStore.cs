@@ -1,6 +1,7 @@
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Reads and writes the row that records the snapshot files from which a single-database cluster was restored.

@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Defines the fields that each checksum covers. A peer's row has four checksums, one for each set of columns that are

@@ -1,7 +1,7 @@
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Distinguishes the rows that Coordinator wrote from a logical copy of them. The origin consists of the database's OID

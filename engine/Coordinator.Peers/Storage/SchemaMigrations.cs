@@ -1,6 +1,6 @@
 using Coordinator.Replica.State;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>The migration steps that define the database schema.</summary>
 /// <remarks>Invariant: a released step never changes. Every schema change is a new step.</remarks>

@@ -1,7 +1,7 @@
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Reads the identity and write-ahead log position of a PostgreSQL server.</summary>
 internal static class ServerHistory

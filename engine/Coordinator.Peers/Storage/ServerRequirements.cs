@@ -1,6 +1,6 @@
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>The settings of a PostgreSQL session that durability depends on (rule 7).</summary>
 internal sealed record ServerRequirements(

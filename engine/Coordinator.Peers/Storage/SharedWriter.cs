@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Batches the writes of all peers in a database. Writes that arrive while a statement is in flight go into the next

@@ -1,8 +1,9 @@
 using System.Buffers.Binary;
+using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Encodes a peer's sightings for its row. Each sighting consists of a peer ID, storage ID, epoch and <c>write_seq</c>,

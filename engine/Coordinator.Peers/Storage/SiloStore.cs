@@ -1,8 +1,9 @@
 using System.Security.Cryptography;
 using System.Text;
+using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Reads and writes the row that records which silo of a cluster owns the database.</summary>
 /// <remarks>

@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes. The writes need no fence,

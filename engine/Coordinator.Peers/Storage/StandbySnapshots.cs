@@ -1,6 +1,6 @@
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Estimates the age of the oldest MVCC snapshot for which a connected or disconnected standby makes the server retain

@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>The log messages of the storage layer. Event IDs 2000 to 2099 are reserved for it and are stable.</summary>
 internal static partial class StorageLog

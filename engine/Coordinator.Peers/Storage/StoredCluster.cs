@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
@@ -7,8 +8,10 @@ namespace Coordinator.Grains.Storage;
 /// <param name="Peers">
 /// The peers in this database, sorted by key. The cluster can have more peers in other databases.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StoredCluster(Guid ClusterId, int Groups, IReadOnlyList<StoredPeer> Peers);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StoredPeer(PeerKey Key, Guid StorageId);
 
 /// <summary>The initial state of a peer.</summary>
@@ -16,6 +19,7 @@ public sealed record StoredPeer(PeerKey Key, Guid StorageId);
 /// <param name="HardState">
 /// The hard state. Its commit index equals the snapshot index, because the log is empty.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record NewPeer(
     PeerKey Key,
     Guid StorageId,
@@ -32,4 +36,5 @@ public sealed record NewPeer(
 /// <param name="Bootstrap">
 /// The cluster's bootstrap record, or <see langword="null"/> if the silo has not joined a cluster.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StoredSilo(string SiloId, Guid StorageId, byte[]? Bootstrap);

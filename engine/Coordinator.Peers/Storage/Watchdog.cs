@@ -2,7 +2,7 @@ using System.Data;
 using System.Net.Sockets;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Enforces a timeout on a command by closing its socket (rule 7). After a timeout, the connection is unusable and the

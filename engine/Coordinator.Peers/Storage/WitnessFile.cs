@@ -1,8 +1,9 @@
 using System.Globalization;
 using System.Text;
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The durability marker of one peer's storage (rule 4), kept as a human-readable file on the silo's machine.

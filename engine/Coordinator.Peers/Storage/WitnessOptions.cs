@@ -1,9 +1,11 @@
-using Coordinator.Grains.Storage;
+using System.ComponentModel;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
 /// <summary>Options that control how a silo detects that its database was rolled back (rule 4).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record WitnessOptions
 {
     /// <summary>

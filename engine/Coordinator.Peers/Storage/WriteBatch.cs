@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The writes of one statement in columnar form, with one array per SQL parameter and one element per peer or entry.

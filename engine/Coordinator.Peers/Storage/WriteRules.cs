@@ -1,7 +1,7 @@
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Validates the internal consistency of a write. The SQL statement checks its consistency with the stored row.

@@ -1,7 +1,8 @@
+using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains.Storage;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The fenced write statement of rule 3, prepared on a dedicated connection. It writes any number of peers in one round

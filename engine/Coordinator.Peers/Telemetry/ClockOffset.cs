@@ -1,4 +1,4 @@
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>
 /// Compares this machine's wall clock with another clock. No group decision depends on wall clocks, but log timestamps,

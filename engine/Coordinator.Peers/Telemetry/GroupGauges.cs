@@ -3,7 +3,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Observable gauges for the groups and peers of this process.</summary>
 /// <remarks>

@@ -1,7 +1,8 @@
+using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers;
 
 /// <summary>Caches a count that a group's leader computes from its state.</summary>
 /// <remarks>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -9,5 +10,6 @@ namespace Coordinator.Replica;
 /// <param name="Epoch">The requester's latest epoch that the peer has seen, or 0 if none.</param>
 /// <param name="WriteSeq">The sequence number of the requester's last promised write that the peer has seen.</param>
 /// <param name="AppliedIndex">The log index as of which the membership is reported.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StorageAnswer(
     long Epoch, long WriteSeq, long AppliedIndex, IReadOnlyList<PeerId> Voters, IReadOnlyList<PeerId> VotersOutgoing);

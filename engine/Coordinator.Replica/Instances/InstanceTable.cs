@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.Instances;
@@ -10,6 +11,7 @@ namespace Coordinator.Replica.Instances;
 /// The table is not replicated, so instances report again to the next leader's silo. An instance that stops reporting
 /// is removed.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class InstanceTable
 {
     /// <summary>The maximum number of tracked instances. Additional instances are not listed.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -11,6 +12,7 @@ namespace Coordinator.Replica;
 /// <param name="Epoch">The epoch of the sender's activation.</param>
 /// <param name="ReceiverEpoch">The recipient's latest epoch that the sender knows, or 0 if none.</param>
 /// <param name="Report">The sender's report, which accompanies every message.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Envelope(
     int Group,
     PeerId From,
@@ -63,4 +65,5 @@ public sealed record Envelope(
 /// The index of the last CheckState entry that the member applied, or 0 if it remembers none.
 /// </param>
 /// <param name="CheckHash">The hash of the member's state at that entry.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica;
@@ -6,6 +7,7 @@ namespace Coordinator.Replica;
 /// A pending command. The host derives from this class to attach its completion source. The ticket is completed exactly
 /// once, through <see cref="ReplicaEffects.Completed"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 {
     public Command Command { get; private set; } = command;
@@ -42,6 +44,7 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 }
 
 /// <summary>A request that may have to wait for a read round.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class ReadTicket
 {
     private protected ReadTicket()
@@ -52,12 +55,14 @@ public abstract class ReadTicket
 }
 
 /// <summary>A pending read. It is completed exactly once.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public class QueryTicket(Query query) : ReadTicket
 {
     public Query Query { get; } = query;
 }
 
 /// <summary>A session's keep-alive that waits for the next batched entry. It is completed exactly once.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public class KeepAliveTicket(long sessionId, Identity? identity = null)
 {
     public KeepAliveTicket(long sessionId) : this(sessionId, identity: null)

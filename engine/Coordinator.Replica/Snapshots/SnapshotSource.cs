@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
@@ -9,6 +10,7 @@ namespace Coordinator.Replica;
 /// serialized while it is stored.
 /// </summary>
 /// <param name="Own">The frozen local state, or <see langword="null"/> for a leader's snapshot.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotSource(Snapshot Snapshot, FrozenState? Own)
 {
     /// <summary>

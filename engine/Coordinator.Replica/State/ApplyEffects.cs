@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -6,6 +7,7 @@ namespace Coordinator.Replica.State;
 /// The side effects of applying entries, in addition to their results. Each apply appends to the lists, and the owner
 /// clears them.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ApplyEffects
 {
     /// <summary>
@@ -63,10 +65,13 @@ public sealed class ApplyEffects
 /// <param name="EntryIndex">The log index of the acquire that waited.</param>
 /// <param name="RequestId">The request ID of the acquire, or 0 if it had none.</param>
 /// <param name="Result">The final result, which is never <see cref="Outcome.Queued"/>.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct WaitEnded(long EntryIndex, long SessionId, long RequestId, CommandResult Result);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct EndedSession(long SessionId, SessionEndReason Reason);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum SessionEndReason
 {
     /// <summary>The session's deadline passed in log time.</summary>
@@ -83,6 +88,7 @@ public enum SessionEndReason
 /// <param name="EntryIndex">The log index of the acquire.</param>
 /// <param name="SessionId">The holder's session, or 0 for a lease.</param>
 /// <param name="RequestId">The request ID of the acquire, or 0 if it had none.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct HoldingEnded(
     HoldingKind Kind,
     string Name,
@@ -92,6 +98,7 @@ public readonly record struct HoldingEnded(
     long Token,
     HoldingEndReason Reason);
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum HoldingEndReason
 {
     /// <summary>The maximum hold time elapsed in log time.</summary>
@@ -105,10 +112,12 @@ public enum HoldingEndReason
 
 /// <summary>A request for a holder to release its grant.</summary>
 /// <param name="SessionId">The holder's session, or 0 for a lease.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ReleaseRequested(HoldingKind Kind, string Name, long SessionId, long Token, string Reason);
 
 internal readonly record struct JobAhead(string Name, long AheadMs);
 
 /// <summary>The new state of an election.</summary>
 /// <param name="LeaderSessionId">The leader's session, or 0 if there is no leader.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ElectionChanged(string Name, long LeaderSessionId, long Token, string Value);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -10,4 +11,5 @@ namespace Coordinator.Replica.State;
 /// its <see cref="WaitEnded.EntryIndex"/>.
 /// </param>
 /// <param name="Message">A readable message if the result is an error, and otherwise <see langword="null"/>.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ApplyResult(CommandResult Result, long WaitIndex, string? Message = null);

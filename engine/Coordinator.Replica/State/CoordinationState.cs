@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Raft;
 
@@ -8,6 +9,7 @@ namespace Coordinator.Replica.State;
 /// The replicated state of one group. It is a pure function of its initial snapshot and the entries applied since.
 /// Replicas that applied the same entries return the same results and produce the same snapshot bytes.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class CoordinationState
 {
     /// <summary>

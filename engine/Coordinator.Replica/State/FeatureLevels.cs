@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -6,6 +7,7 @@ namespace Coordinator.Replica.State;
 /// The feature levels that this version can apply (rule 25). A group's level is replicated and determines how entries
 /// are applied, so replicas of different versions never apply an entry differently.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FeatureLevels
 {
     /// <summary>Sessions, all kinds of grants, configuration with history, and raising the feature level.</summary>

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Coordinator.Replica.Storage;
 
 /// <summary>A position in a database's history.</summary>
@@ -7,6 +9,7 @@ namespace Coordinator.Replica.Storage;
 /// <param name="Lsn">
 /// A write-ahead log position that has definitely been reached and is not beyond the flushed position.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct DatabaseMoment(long System, long Timeline, long Lsn)
 {
     /// <summary>

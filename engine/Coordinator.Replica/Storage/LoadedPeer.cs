@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
@@ -16,6 +17,7 @@ namespace Coordinator.Replica.Storage;
 /// <param name="Entries">
 /// Consecutive entries. They can start at or before the snapshot's index if a tail is retained for slow followers.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LoadedPeer(
     PeerKey Key,
     Guid StorageId,
@@ -63,4 +65,5 @@ public sealed record LoadedPeer(
     }
 }
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StoredSnapshot(SnapshotPointer Pointer, ReadOnlyMemory<byte> Data);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
@@ -7,6 +8,7 @@ namespace Coordinator.Replica.Storage;
 /// It succeeds only if the row has this <see cref="Epoch"/> and <c>write_seq = WriteSeq - 1</c>. The term and commit
 /// index must not decrease, and the vote must not change within a term (rule 3).
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerWrite
 {
     public required PeerKey Key { get; init; }
@@ -52,6 +54,7 @@ public sealed record PeerWrite
 /// <param name="Id">A sequence number within the activation.</param>
 /// <param name="Chunks">The number of chunks.</param>
 /// <param name="Bytes">The length of the data.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotPointer(long Epoch, long Id, long Index, Term Term, int Chunks, long Bytes)
 {
     /// <summary>The size of every chunk except the last (rule 8).</summary>

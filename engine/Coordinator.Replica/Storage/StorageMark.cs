@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
@@ -9,6 +11,7 @@ namespace Coordinator.Replica.Storage;
 /// The sequence number of the last promised write. Writes of only a commit index or marks do not count, because losing
 /// them is harmless.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct StorageMark(Guid StorageId, long Epoch, long WriteSeq)
 {
     /// <summary>

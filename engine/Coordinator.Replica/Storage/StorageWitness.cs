@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
@@ -7,6 +9,7 @@ namespace Coordinator.Replica.Storage;
 /// <remarks>The marker is durable before the activation that it names sends any promise.</remarks>
 /// <param name="Moment">The database position when that activation started.</param>
 /// <param name="Verdict">A description of a detected rollback, or <see langword="null"/> if none was detected.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, string? Verdict = null)
 {
     /// <summary>The name of the durability marker in a verdict.</summary>
@@ -23,6 +26,7 @@ public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, str
 /// <param name="File">
 /// The durability marker as it was read before the activation, or <see langword="null"/> if there is none.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StorageEvidence(StorageWitness? File)
 {
     /// <summary>Whether an operator has declared the database trustworthy, in which case nothing is compared.</summary>

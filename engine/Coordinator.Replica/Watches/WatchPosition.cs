@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica;
@@ -6,6 +7,7 @@ namespace Coordinator.Replica;
 /// A watcher's position, stored as the request for its next page. Everything before that position was on the pages
 /// passed to <see cref="Advance"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchPosition(Watch watch)
 {
     private Watch _next = watch.Clone();

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
 
@@ -7,6 +8,7 @@ namespace Coordinator.Replica;
 /// A request for the next page of a watch. It is completed once through <see cref="ReplicaEffects.WatchesAnswered"/>,
 /// unless it is abandoned first.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public class WatchTicket(Watch watch) : ReadTicket
 {
     /// <summary>The watch request, which must not be modified while the ticket is open.</summary>

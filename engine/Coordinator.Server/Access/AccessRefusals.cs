@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>A set of identical access rejections, with their count and the times of the first and last.</summary>
 /// <param name="Caller">The caller's name, or empty if the caller is anonymous.</param>

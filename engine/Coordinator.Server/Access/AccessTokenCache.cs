@@ -5,7 +5,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Looks up access tokens in the first group's state and caches the results briefly.</summary>
 /// <remarks>

@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Parses the options AllowedHosts and AllowedOrigins into the form of the Host and Origin headers that they are

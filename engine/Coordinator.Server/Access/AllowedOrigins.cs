@@ -1,6 +1,6 @@
 using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// The origins, in addition to the silo's own, whose pages are allowed to call the silo and read its responses.

@@ -1,9 +1,10 @@
 using System.Security.Cryptography;
 using System.Text;
 using Coordinator.Contracts;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Authenticates the caller of a request.</summary>
 /// <remarks>

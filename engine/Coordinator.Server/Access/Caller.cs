@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Claims;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// The identity of a caller and a way to revalidate its credential, because a connection can outlive the token that

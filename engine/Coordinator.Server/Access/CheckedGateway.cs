@@ -2,11 +2,12 @@ using System.Runtime.CompilerServices;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
+using Coordinator.Server.Http;
+using Coordinator.Server.Releases;
+using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Releases;
-using Coordinator.Silo.Telemetry;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>The only path from a client request to a group, for all protocols.</summary>
 /// <remarks>

@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Authenticates clients by their TLS certificates.</summary>
 internal static class ClientCertificates

@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Log messages of the client interfaces, with event ids 1100 to 1199.</summary>
 internal static partial class ClientInterfaceLog

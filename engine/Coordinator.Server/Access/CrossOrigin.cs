@@ -1,6 +1,6 @@
 using Microsoft.Net.Http.Headers;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Implements CORS. Pages of the allowed origins can call the silo from a browser and read its responses, including

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Builds the message of a PermissionDenied error, which names the caller and the required permission.

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Converts unhandled exceptions to problem details responses, so that every error has a code.</summary>
 internal sealed class ExceptionMiddleware(ILogger logger)

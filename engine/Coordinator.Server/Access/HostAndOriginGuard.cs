@@ -1,9 +1,10 @@
 using System.Net;
 using Coordinator.Contracts;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Prevents pages of other sites from calling the silo through a browser that can reach it.</summary>
 /// <remarks>

@@ -1,8 +1,9 @@
 using Coordinator.Grains;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Resolves the services that the client interfaces need from the hosting application.</summary>
 internal static class InterfaceServices

@@ -1,8 +1,8 @@
 using System.Threading.RateLimiting;
 using Coordinator.Contracts;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Telemetry;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Limits the request rate of each caller on a silo.</summary>
 /// <remarks>

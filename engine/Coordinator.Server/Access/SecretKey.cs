@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>Encrypts and decrypts values with one key (AES-256-GCM).</summary>
 /// <remarks>

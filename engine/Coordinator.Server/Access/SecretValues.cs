@@ -1,10 +1,11 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Encrypts the values of secret keys before they are proposed, and decrypts them for authorized readers.

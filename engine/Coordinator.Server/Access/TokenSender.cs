@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Throttles token lookups from one address. A few per second run immediately. The rest run sequentially instead of

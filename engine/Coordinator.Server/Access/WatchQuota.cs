@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Counts each identity's open watches across all of its connections to this silo, and enforces the watch quota.

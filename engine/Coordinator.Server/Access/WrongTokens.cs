@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace Coordinator.Silo.Access;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Limits, per source address, the load that invalid tokens put on the group. Any caller can invent tokens, and proving

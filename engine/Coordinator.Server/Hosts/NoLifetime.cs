@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Hosts;
+namespace Coordinator.Server.Hosts;
 
 /// <summary>Keeps an inner host from handling the signals of the process.</summary>
 internal sealed class NoLifetime : IHostLifetime

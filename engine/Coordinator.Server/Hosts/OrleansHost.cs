@@ -4,8 +4,9 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Orleans;
-using Coordinator.Installation;
-using Coordinator.Silo.Access;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -17,7 +18,7 @@ using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Runtime.MembershipService.SiloMetadata;
 
-namespace Coordinator.Silo.Hosts;
+namespace Coordinator.Server.Hosts;
 
 /// <summary>
 /// Hosts peers in a silo of a dedicated Orleans cluster. HTTP is served from the start, and native clients are served

@@ -2,7 +2,7 @@ using Coordinator.Grains;
 using Coordinator.Replica;
 using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Hosts;
+namespace Coordinator.Server.Hosts;
 
 /// <summary>The options that every host applies to its peers. The defaults equal those of the server executable.</summary>
 internal sealed record ServerOptions

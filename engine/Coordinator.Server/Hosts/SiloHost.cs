@@ -2,13 +2,13 @@ using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Replica.State;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Wire;
 using Npgsql;
 
-namespace Coordinator.Silo.Hosts;
+namespace Coordinator.Server.Hosts;
 
 /// <summary>
 /// The base class of hosts, which run this process's peers and serve its clients. No peer writes after disposal.

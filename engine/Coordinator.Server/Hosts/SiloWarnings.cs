@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Hosting;
+namespace Coordinator.Server.Hosts;
 
 /// <summary>
 /// The problems found by the last check, for the status page. Left unattended, they would stop the silo or mislead its

@@ -1,5 +1,6 @@
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Server.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;

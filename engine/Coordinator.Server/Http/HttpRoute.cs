@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Handles a request that matched a route.</summary>
 /// <param name="parameter">

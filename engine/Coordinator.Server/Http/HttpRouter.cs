@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Access;
+using Coordinator.Server.Telemetry;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Routes a request by matching the segments of its raw target before they are decoded.</summary>
 internal sealed class HttpRouter(

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using Coordinator.Client.Connection;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Creates the web server's listening socket. Accepted connections inherit its options, which close a connection soon

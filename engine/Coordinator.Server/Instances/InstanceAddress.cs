@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using Coordinator.Grains.Storage;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Determines the address at which other instances reach this instance. It is the local address of the route to the

@@ -1,8 +1,10 @@
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.InApplication;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>The application's database. Every connection uses the data source's current credentials.</summary>
 /// <param name="ConnectionString">The connection string, without a rotating password.</param>

@@ -1,4 +1,4 @@
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>Log messages of an instance, with stable event ids 4500 to 4549.</summary>
 internal static partial class InstanceLog

@@ -1,7 +1,7 @@
 using System.Net;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>An instance with direct connections, as listed in the database.</summary>
 /// <param name="Generation">A number that changes at each start.</param>

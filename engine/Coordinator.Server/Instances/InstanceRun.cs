@@ -3,13 +3,15 @@ using System.Security.Cryptography;
 using System.Text;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
-using Coordinator.Installation;
-using Coordinator.Silo.Hosts;
+using Coordinator.InApplication;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Orleans;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>The host that currently serves the application.</summary>
 /// <param name="Founded">Completes with the cluster id when it is known.</param>

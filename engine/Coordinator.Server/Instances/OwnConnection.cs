@@ -1,12 +1,12 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Server.Orleans;
+using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Orleans;
-using Coordinator.Silo.Wire;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// A client's connection to the silo in its own process. It does not use a grain, which would depend on the cluster's

@@ -1,7 +1,7 @@
 using System.Net.WebSockets;
-using Coordinator.Silo.Orleans;
+using Coordinator.Server.Orleans;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>The client's end of an <see cref="OwnConnection"/>.</summary>
 internal sealed class OwnSocket(GrainCallWebSocket silo) : WebSocket

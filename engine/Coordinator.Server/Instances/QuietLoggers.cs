@@ -1,6 +1,6 @@
 using System.Collections.Frozen;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Wraps the application's logger factory and suppresses the silo's informational messages, which are hundreds of lines

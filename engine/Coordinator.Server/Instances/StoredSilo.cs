@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Replica.State;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>Serves a client's reads from a stored state, as a silo would. Commands are rejected.</summary>
 internal sealed class StoredSilo(CoordinationState state) : GroupGateway

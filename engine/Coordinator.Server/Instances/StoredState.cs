@@ -1,9 +1,9 @@
 using Coordinator.Grains.Recovery;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.State;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Reads the cluster's state from the database without joining the cluster. The result includes every change that was

@@ -4,10 +4,11 @@ using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Replica;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// One open link, from its handshake until it closes. After <see cref="RunAsync"/> completes, its resources are

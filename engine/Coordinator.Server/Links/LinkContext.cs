@@ -1,7 +1,8 @@
 using System.Security.Cryptography;
+using Coordinator.Silo.Links;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>The state that all links of one silo share.</summary>
 internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, TimeProvider time, ILogger log)

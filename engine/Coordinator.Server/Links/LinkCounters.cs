@@ -1,4 +1,6 @@
-namespace Coordinator.Silo.Links;
+using Coordinator.Silo.Links;
+
+namespace Coordinator.Server.Links;
 
 /// <summary>The traffic counters of one link, across all of its connections.</summary>
 internal sealed class LinkCounters

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 
@@ -8,6 +9,7 @@ namespace Coordinator.Silo.Links;
 /// Callbacks run on the links' threads. For each remote silo, they run one at a time between <see cref="LinkUp"/> and
 /// <see cref="LinkLost"/>. A callback must not block, because that stalls the link.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LinkHandlers
 {
     /// <summary>

@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>Log messages of the links between silos, with event ids 1200 to 1299.</summary>
 internal static partial class LinkLog

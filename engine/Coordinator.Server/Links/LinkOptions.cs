@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using System.Net;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Coordinator.Silo.Links;
 
 /// <summary>Options for a silo's links. They set a limit on every queue and on all incoming data.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LinkOptions
 {
     /// <summary>The minimum length of a cluster secret, in bytes. A shorter secret could be guessed.</summary>

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// Limits a repeated log message to once per interval. The keys come from the configuration and from enums, never from

@@ -2,16 +2,16 @@ using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Orleans;
 using Coordinator.Grains.Orleans;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Wire;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Concurrency;
 using Orleans.Placement;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// The silo's end of a client connection over grain calls, placed in the client's own silo if possible and served like

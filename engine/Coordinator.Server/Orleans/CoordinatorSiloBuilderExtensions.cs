@@ -1,6 +1,8 @@
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Orleans;
 using Orleans.Hosting;

@@ -1,10 +1,11 @@
 using System.Net;
-using Coordinator.Grains.Orleans;
-using Coordinator.Installation;
+using Coordinator.Grains;
+using Coordinator.Peers.Startup;
 using Orleans;
 using Orleans.Runtime;
+using SiloStatus = Orleans.Runtime.SiloStatus;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Runs before Orleans reads the membership table. It declares silos dead that are listed as active but have exited,

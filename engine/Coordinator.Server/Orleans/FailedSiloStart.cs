@@ -1,7 +1,7 @@
 using System.Reflection;
 using OrleansSilo = Orleans.Runtime.Silo;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Stops a silo whose start has failed. Orleans does not undo the stages that were started, and disposing the host

@@ -1,7 +1,7 @@
 using Coordinator.Grains.Orleans;
 using Orleans.Configuration;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Separates the grain types of two silos in one process. Orleans offers every grain type of the process to each silo.

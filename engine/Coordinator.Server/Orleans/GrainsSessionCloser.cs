@@ -2,7 +2,7 @@ using Coordinator.Client.Orleans;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Closes the session of the silo's grains during shutdown, after the last grain has deactivated and while the cluster

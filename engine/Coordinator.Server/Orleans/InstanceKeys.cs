@@ -7,14 +7,14 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Coordinator.Grains.Orleans;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Microsoft.AspNetCore.Connections;
 using Npgsql;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Encrypts traffic between instances without any setup. Each instance generates a key pair at startup and registers

@@ -1,7 +1,7 @@
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Shuts the process down gracefully, with a message and an exit code, when Orleans reports a fatal error such as this

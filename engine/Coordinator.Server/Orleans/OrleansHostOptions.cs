@@ -3,7 +3,7 @@ using System.Net;
 using Npgsql;
 using Orleans.Configuration;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>The identity, endpoints and databases of the Orleans silo that hosts the peers.</summary>
 internal record OrleansHostOptions

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Net;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Records which silo last used this data folder. Only one silo can use a folder at a time, so that silo has exited,

@@ -1,11 +1,11 @@
 using Coordinator.Grains.Orleans;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Sets the id of this silo's encryption key before the silo publishes anything, so that its first report to the other

@@ -1,7 +1,7 @@
 using Orleans;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Signals when the silo begins to stop. That is later than the application's stop, so that services that stop before

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Net;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Coordinator.Silo.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Chooses the ports for other silos and for Orleans clients. Free ports are found at the first start and saved in the

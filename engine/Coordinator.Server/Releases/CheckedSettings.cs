@@ -3,9 +3,9 @@ using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Releases;
+namespace Coordinator.Server.Releases;
 
 /// <summary>
 /// Has application instances validate a direct settings change before it is proposed, for the prefixes that the

@@ -1,9 +1,9 @@
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Releases;
+namespace Coordinator.Server.Releases;
 
 /// <summary>
 /// Drops rollouts that application instances cannot run with. The silo does this because the instances may lack write

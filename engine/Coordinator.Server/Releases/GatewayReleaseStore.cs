@@ -1,10 +1,10 @@
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
 
-namespace Coordinator.Silo.Releases;
+namespace Coordinator.Server.Releases;
 
 /// <summary>Accesses rollouts with the permissions of the caller that sent the request to this silo.</summary>
 internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller) : IReleaseStore

@@ -1,8 +1,8 @@
 using System.Diagnostics;
-using Coordinator.Silo.Http;
+using Coordinator.Server.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Coordinator.Silo.Telemetry;
+namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// Names ASP.NET Core's request span and metric after the route template, which contains no lock names or keys. Health

@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 
-namespace Coordinator.Silo.Telemetry;
+namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// The measurements of one instrument, by tags. The number of series is limited, and series beyond the limit are

@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 
-namespace Coordinator.Silo.Telemetry;
+namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// Collects metrics for <c>/metrics</c>. Collection starts with the first read, so it costs nothing before then.

@@ -1,7 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Text;
 
-namespace Coordinator.Silo.Telemetry;
+namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// Translates instrument names to Prometheus names by OpenTelemetry's rules, so that they match the names of metrics

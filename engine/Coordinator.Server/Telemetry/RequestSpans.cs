@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using Coordinator.Contracts;
-using Coordinator.Grains;
-using Coordinator.Silo.Http;
+using Coordinator.Peers;
+using Coordinator.Server.Http;
 
-namespace Coordinator.Silo.Telemetry;
+namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// Creates a span for each request of a native client, as a child of the client's span. HTTP requests use ASP.NET

@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Telemetry;
+namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// Finds the series for a set of tags without allocating, because it is called for every request. This type is

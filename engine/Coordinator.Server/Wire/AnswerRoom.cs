@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// A byte budget for large responses that wait until a connection's client has read earlier ones. Waiters are served in

@@ -1,9 +1,11 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Server.Http;
+using Coordinator.Server.Telemetry;
+using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Telemetry;
 
 namespace Coordinator.Silo.Wire;
 

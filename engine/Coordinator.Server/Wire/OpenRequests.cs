@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// The pending requests of one connection. Each correlation id is pending at most once, and <see cref="WhenEmpty"/>

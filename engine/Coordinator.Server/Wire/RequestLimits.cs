@@ -1,8 +1,8 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// Creates the responses for requests that exceed a limit or arrive while the silo is stopping. A long-running request

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// Notifies a connection when a session that it has kept alive ends. Each session is registered once.

@@ -1,9 +1,9 @@
 using Coordinator.Contracts;
 using Coordinator.Replica;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// Lets watchers with an identical query, including identity and position, share it. The query runs once, and each page

@@ -1,10 +1,10 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>The settings and state that all connections of a silo share.</summary>
 internal sealed record WireSettings(

@@ -5,7 +5,7 @@ using Coordinator.Contracts.Framing;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// The send queue of one connection. Any thread can add a frame, and a single loop packs the frames into messages.

@@ -2,7 +2,7 @@ using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// Reads a connection's messages one at a time into a single buffer. It never buffers more than the message limit, and

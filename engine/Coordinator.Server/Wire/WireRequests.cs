@@ -1,11 +1,11 @@
 using System.Diagnostics;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Telemetry;
 
-namespace Coordinator.Silo.Wire;
+namespace Coordinator.Server.Wire;
 
 /// <summary>Serves the requests of one connection concurrently.</summary>
 /// <remarks>

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Globalization;
 using Coordinator.Client;
 using Coordinator.Grains.Recovery;
-using Coordinator.Installation;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers.Startup;
 
 namespace Coordinator.Control;
 

@@ -1,5 +1,6 @@
 using Coordinator.Grains.Backup;
 using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Control;

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
-using Coordinator.Grains;
+using Coordinator.Peers;
 
 namespace Coordinator.Control;
 

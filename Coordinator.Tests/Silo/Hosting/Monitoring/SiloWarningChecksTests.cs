@@ -2,9 +2,10 @@ using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Installation.Operator;
+using Coordinator.Peers;
 using Coordinator.Replica.State;
+using Coordinator.Server.Hosts;
 using Coordinator.Silo.Hosting;
-using Coordinator.Silo.Hosts;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Peers;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Microsoft.Extensions.Configuration;
 

@@ -1,9 +1,9 @@
 using System.Net;
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Orleans;
 using Coordinator.Silo.Backups;
 using Coordinator.Silo.Hosting;
-using Coordinator.Silo.Hosts;
-using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;

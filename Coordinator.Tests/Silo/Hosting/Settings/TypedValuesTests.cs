@@ -1,4 +1,5 @@
 using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Microsoft.Extensions.Configuration;
 

@@ -1,4 +1,4 @@
-using Coordinator.Installation;
+using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.Architecture;
 using Microsoft.Extensions.Configuration;

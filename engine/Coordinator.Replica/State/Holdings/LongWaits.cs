@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -7,6 +8,7 @@ namespace Coordinator.Replica.State;
 /// <param name="LongestUs">
 /// The duration of the longest wait. Elections are excluded, because a candidate can wait indefinitely.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LongWaits(int Deadlocked, long LongestUs)
 {
     /// <summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
@@ -5,12 +6,14 @@ namespace Coordinator.Replica.State;
 /// <summary>
 /// A peer's ID, the storage that holds its promises (rule 1), and the silo that is configured to host it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct PeerRecord(PeerId Id, Guid StorageId, string Silo);
 
 /// <summary>
 /// A group's replicated membership. A peer ID is never reused, so <see cref="NextPeerId"/> is greater than every ID
 /// that the group has ever had (rule 1).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record GroupMembership
 {
     public required Guid ClusterId { get; init; }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
@@ -10,6 +11,7 @@ namespace Coordinator.Replica.State;
 /// Sessions and grants are already serialized. Request results and the configuration can be large, so they are shared
 /// with the live state and are immutable.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class FrozenState
 {
     private const int PieceBytes = 256 * 1024;

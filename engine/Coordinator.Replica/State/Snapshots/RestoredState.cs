@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
@@ -7,6 +8,7 @@ namespace Coordinator.Replica.State;
 /// The first index and revision are above any that the old group can have issued, and all earlier history is compacted.
 /// Nothing is granted until the old group's holders must have detected their loss.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RestoredState
 {
     /// <summary>The highest allowed start index. It leaves room for more entries than a group will ever have.</summary>

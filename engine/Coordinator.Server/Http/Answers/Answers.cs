@@ -5,9 +5,9 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Writes HTTP responses, each with one JSON object and headers that identify the group and log position that it

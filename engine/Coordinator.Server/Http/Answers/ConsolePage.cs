@@ -2,9 +2,9 @@ using System.Collections.Frozen;
 using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Telemetry;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves the web console at the root path from the files in the Console folder.</summary>
 /// <remarks>

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Microsoft.AspNetCore.WebUtilities;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Writes errors as problem details (RFC 9457). The <c>code</c> is the error's name in the contract and never changes.

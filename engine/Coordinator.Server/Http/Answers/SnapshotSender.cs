@@ -1,9 +1,10 @@
 using Coordinator.Grains.Backup;
 using Coordinator.Replica;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Sends a snapshot as a file. A client that stops reading for too long is disconnected. An incomplete file is

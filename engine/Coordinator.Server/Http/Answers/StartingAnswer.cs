@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>The response of a silo whose peers have not started yet: live, but not ready.</summary>
 internal static class StartingAnswer

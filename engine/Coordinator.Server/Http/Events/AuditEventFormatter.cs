@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Formats the audit log as server-sent events, one per record, with the record number as the id. A client that

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Formats configuration changes as server-sent events, one per revision, with the revision as the id. An event ends

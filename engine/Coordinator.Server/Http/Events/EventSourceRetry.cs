@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Sends retryable errors to a browser's EventSource as a stream that ends immediately, which makes it reconnect.

@@ -1,7 +1,8 @@
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// An open server-sent events response. The next chunk is produced only after the client has read the previous one. A

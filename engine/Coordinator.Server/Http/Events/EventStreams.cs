@@ -1,8 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves the event streams of a silo's HTTP clients and enforces their configured maximum number. A stream that ends

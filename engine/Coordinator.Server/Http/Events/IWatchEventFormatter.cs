@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Formats the pages of one watch as server-sent events.</summary>
 internal interface IWatchEventFormatter

@@ -1,7 +1,7 @@
 using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Formats an election's leader as server-sent events: the current leader, then each change. An event's id is the log

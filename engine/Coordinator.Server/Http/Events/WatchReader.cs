@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Reads a watch one page at a time. A wait for a page can time out without losing the page. Disposal always ends the

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Reads and writes the access policy as JSON. The output is valid input.</summary>
 internal sealed record AccessPolicyJson(

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Google.Protobuf.Collections;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Reads and writes the "also" field of an acquire and its response, which lists additional resources that are acquired

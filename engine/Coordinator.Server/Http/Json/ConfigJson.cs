@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>How a key with its value is shown in answers.</summary>
 /// <remarks>Uses the writer directly, so that values are not copied and a watch can send them in pieces.</remarks>

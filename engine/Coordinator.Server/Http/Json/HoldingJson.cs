@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Writes a lock, semaphore, election or lease as JSON properties, with its holders and its waiters in queue order.

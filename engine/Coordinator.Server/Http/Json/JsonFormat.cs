@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Converts ids, durations and times to the values that responses contain.</summary>
 internal static class JsonFormat

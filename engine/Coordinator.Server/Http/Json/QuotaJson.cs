@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Quotas as JSON: of the access policy, what there is, and the one that a request would have exceeded.</summary>
 /// <remarks>Limits and usage are not records, because the quota kinds are their property names.</remarks>

@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// The generated serializers of all responses and events. The parameters of a record define the names and the order

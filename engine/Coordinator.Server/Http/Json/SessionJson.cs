@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Writes a session as JSON properties.</summary>
 internal sealed record SessionJson(

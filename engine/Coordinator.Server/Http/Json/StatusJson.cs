@@ -1,8 +1,9 @@
 using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>The response of /v1/status: the groups, their durability, and the servers of the cluster.</summary>
 internal sealed record StatusJson(

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Reads a transaction from JSON. A missing or unexpected field is rejected with an error that names it.

@@ -1,8 +1,8 @@
 using System.Globalization;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Reads the "revision" or "at" field of a request for earlier settings. A time is resolved to the revision that was

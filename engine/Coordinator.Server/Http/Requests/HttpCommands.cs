@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Executes the commands of HTTP requests.</summary>
 internal static class HttpCommands

@@ -1,9 +1,9 @@
 using System.Globalization;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 using Microsoft.Extensions.Primitives;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Executes the queries of HTTP requests.</summary>
 internal static class HttpQueries

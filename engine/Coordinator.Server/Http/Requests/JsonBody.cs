@@ -2,7 +2,7 @@ using System.Text.Json;
 using Coordinator.Contracts;
 using Microsoft.Net.Http.Headers;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Reads a JSON body into <see cref="RequestFields"/>. The body must be one object without duplicate names, comments or

@@ -3,7 +3,7 @@ using System.Text.Unicode;
 using Coordinator.Contracts;
 using Microsoft.Net.Http.Headers;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Detects whether a JSON body is UTF-8 or UTF-16, with or without a byte order mark. The bytes are unambiguous,

@@ -1,4 +1,4 @@
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Counts long-running HTTP requests: waiting acquires and event streams. Each occupies a connection, so they are

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Decodes percent-encoded text in a request target, strictly and only once. Incomplete escapes and invalid UTF-8,

@@ -2,7 +2,7 @@ using System.Globalization;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Primitives;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>The preconditions of a PUT or DELETE of a key. A value of 0 means that the key must not exist.</summary>
 /// <remarks>

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Reads a request body without ever buffering more than a given limit.</summary>
 internal static class RequestBody

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
 

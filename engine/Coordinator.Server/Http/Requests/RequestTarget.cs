@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>The path and query of a request, parsed from its raw target.</summary>
 /// <remarks>

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// The position at which a search resumes: a group and the last name returned from it. Callers receive it as

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// The format of session ids over HTTP. An id is unique only within its group, so a cluster with several groups

@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Parses the traceparent header of W3C Trace Context.</summary>
 internal static class TraceParent

@@ -1,9 +1,10 @@
 using System.Text.Json.Nodes;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/access (the access policy), /v1/access/me (the caller's identity) and /v1/access/quotas (quota usage).

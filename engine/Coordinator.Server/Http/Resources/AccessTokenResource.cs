@@ -1,9 +1,10 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/access/tokens, which creates, lists and revokes access tokens. A token is returned only once, to its

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves <c>/v1/audit</c> (the changes recorded in the log) and <c>/v1/audit/refusals</c> (the requests that this silo

@@ -1,9 +1,10 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Google.Protobuf;
 using Microsoft.Net.Http.Headers;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/config: list, watch, get, put, delete, compact and rollback. The path after /v1/config/ is the key, and

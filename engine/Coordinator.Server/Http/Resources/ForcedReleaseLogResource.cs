@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/forced-releases, which lists the grants that were forcibly released, with the caller and the reason,

@@ -2,10 +2,11 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json.Serialization;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/groups/{group}, which lists, adds and removes peers and transfers leadership, and /v1/confirm-upgrade,

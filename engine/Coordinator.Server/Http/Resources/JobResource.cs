@@ -1,7 +1,8 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves the operator routes for scheduled jobs: list, get, pause, resume, run now and remove.</summary>
 internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions options)

@@ -1,7 +1,8 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves the routes for instances that run jobs: register the schedule, start a due run and report its outcome.

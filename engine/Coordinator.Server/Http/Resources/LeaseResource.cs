@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/leases: list, get, acquire, renew and release. Leases need no session.</summary>
 internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions options)

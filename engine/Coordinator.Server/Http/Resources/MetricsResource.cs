@@ -1,7 +1,7 @@
 using System.Text;
-using Coordinator.Silo.Telemetry;
+using Coordinator.Server.Telemetry;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves /metrics, the silo's metrics in Prometheus format.</summary>
 internal static class MetricsResource

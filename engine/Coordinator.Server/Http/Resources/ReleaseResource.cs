@@ -4,11 +4,12 @@ using System.Text.Json.Serialization.Metadata;
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
-using Coordinator.Silo.Releases;
+using Coordinator.Server.Access;
+using Coordinator.Server.Releases;
+using Coordinator.Silo.Http;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves the routes for settings rollouts and for the application instances that use them.</summary>
 internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptions options)

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/holdings and /v1/keys, which search grants of all kinds and configuration keys by part of a name. A

@@ -1,7 +1,8 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves set-limit, which changes the limit of a semaphore that is in use.</summary>
 internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)

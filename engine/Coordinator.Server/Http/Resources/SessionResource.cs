@@ -2,10 +2,11 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/sessions: create, list, get, keep-alive and close.</summary>
 internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptions options)

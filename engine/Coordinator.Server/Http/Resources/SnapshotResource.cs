@@ -1,9 +1,9 @@
 using System.Globalization;
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/groups/{group}/snapshot, which lets an operator download the group's complete state as a file.

@@ -1,9 +1,9 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Silo.Access;
-using Coordinator.Silo.Hosting;
+using Coordinator.Server.Access;
+using Coordinator.Server.Hosts;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/status, /health/live, /health/started and /health/ready.</summary>
 internal sealed class StatusResource(CheckedGateway gateway)

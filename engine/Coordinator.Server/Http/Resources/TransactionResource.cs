@@ -1,8 +1,9 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 using Google.Protobuf.Collections;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/txn, which compares keys and executes one list of operations if all comparisons succeed, or another list

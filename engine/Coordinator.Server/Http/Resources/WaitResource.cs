@@ -1,7 +1,8 @@
 using Coordinator.Contracts;
-using Coordinator.Silo.Access;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
 
-namespace Coordinator.Silo.Http;
+namespace Coordinator.Server.Http;
 
 /// <summary>
 /// Serves /v1/sessions/{id}/wait, which explains why a request is waiting, and /cancel-wait, which cancels the wait.

@@ -3,12 +3,15 @@ using System.Diagnostics;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
-using Coordinator.Installation;
-using Coordinator.Silo.Hosts;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Links;
 using Coordinator.Silo.Links;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>The host of an instance that communicates with other instances only through the database.</summary>
 /// <remarks>

@@ -1,7 +1,8 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
+using Coordinator.Peers;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// The gateway to a group for an instance's clients, to which a change of the primary instance looks like a leader

@@ -1,10 +1,11 @@
 using System.Net;
 using System.Net.WebSockets;
 using Coordinator.Contracts;
+using Coordinator.Server.Links;
 using Coordinator.Silo.Links;
 using Google.Protobuf;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// A silo link over a conversation through the database, which carries requests, responses and the primary's facts.

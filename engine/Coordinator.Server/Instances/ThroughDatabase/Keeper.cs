@@ -1,6 +1,6 @@
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// The database row of the primary instance, which stores the log when instances communicate through the database. The

@@ -1,9 +1,9 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Coordinator.Replica;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// The peers that run in this instance while it is the primary. They are hosted as in the embedded host.

@@ -1,7 +1,7 @@
 using System.Net.WebSockets;
 using System.Threading.Channels;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// One end of a conversation through a <see cref="MessageTable"/>, exposed as a WebSocket. An empty message marks the

@@ -1,10 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Threading.Channels;
-using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Exchanges messages through a database table between instances that cannot reach each other. Each object is one

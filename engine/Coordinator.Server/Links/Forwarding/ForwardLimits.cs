@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
+using Coordinator.Silo.Links;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// Limits the pending forwarded requests in one direction of a link. Waiting requests have a separate limit, so that

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Links;
 
 /// <summary>A client request that another silo has forwarded to this silo and that is being processed.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ForwardedCall
 {
     private readonly Action<ForwardedAnswer> _reply;

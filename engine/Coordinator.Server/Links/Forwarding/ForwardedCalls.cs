@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
+using Coordinator.Silo.Links;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// Processes the requests that the other silo has forwarded over one link. No request is in progress after

@@ -1,8 +1,9 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Coordinator.Contracts;
+using Coordinator.Silo.Links;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>Tracks the pending requests that this silo has forwarded over one link.</summary>
 /// <remarks>

@@ -2,7 +2,7 @@ using System.Net.WebSockets;
 using Coordinator.Contracts;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// The result of a successful handshake, in which the other side proved that it knows the cluster secret.

@@ -4,7 +4,7 @@ using System.Text;
 using Coordinator.Contracts;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// Computes the proofs and link keys of one handshake, as HMAC-SHA256 with the cluster secret over the exact bytes of

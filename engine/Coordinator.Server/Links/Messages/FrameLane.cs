@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// A queue of frames of one kind, which are sent in order. A large frame is fragmented, and the next frame waits for

@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Replica;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>The send queues of one link, which share its WebSocket messages.</summary>
 /// <remarks>

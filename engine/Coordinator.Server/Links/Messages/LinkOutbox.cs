@@ -5,7 +5,7 @@ using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// The send queue of one link. Any thread can add a message without blocking, and a single loop packs the messages into

@@ -1,7 +1,7 @@
 using System.Net.WebSockets;
 using Coordinator.Contracts;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>The result of reading a message: its frames, no bytes if the connection closed, or an error.</summary>
 internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);

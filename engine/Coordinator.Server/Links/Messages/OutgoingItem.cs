@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>The closed set of items that a link sends, each with the size that counts toward the queue limit.</summary>
 internal abstract record OutgoingItem(long CountedBytes)

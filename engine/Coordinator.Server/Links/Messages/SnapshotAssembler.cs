@@ -3,7 +3,7 @@ using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// Reassembles a snapshot from its chunks. It holds at most one snapshot, enforces the size limit, and returns the

@@ -3,7 +3,7 @@ using Coordinator.Grains;
 using Coordinator.Replica;
 using Google.Protobuf;
 
-namespace Coordinator.Silo.Links;
+namespace Coordinator.Server.Links;
 
 /// <summary>
 /// A queue of snapshots, which are sent one at a time as an announcement followed by data chunks. The data is the
