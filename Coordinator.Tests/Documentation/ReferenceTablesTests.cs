@@ -5,8 +5,8 @@ using System.Text.RegularExpressions;
 using Coordinator.Client;
 using Coordinator.Control;
 using Coordinator.Installation;
+using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Hosting;
-using Coordinator.Silo.Telemetry;
 using Coordinator.Tests.Telemetry;
 using Microsoft.Extensions.Logging;
 
